@@ -134,7 +134,7 @@ async fn the_trash_brings_files_back_and_replaces_nothing() {
     laptop.prints("cat files/a?* files/a", "first\nthird").await;
     assert_eq!(trash(&laptop).await, "2/a");
     let run = laptop
-        .shell("roost sync files --ignore x --ignore-as-before --json 2>/dev/null")
+        .shell("roost sync files --ignore x --json 2>/dev/null")
         .await
         .unwrap();
     let run: serde_json::Value = serde_json::from_str(&run).unwrap();
@@ -211,22 +211,18 @@ async fn watching_goes_on_beside_held_deletions_until_they_are_confirmed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_confirmation_outlasts_the_wait_for_a_save_and_covers_no_later_deletions() {
+async fn a_confirmation_covers_no_later_deletions() {
     let rig = rig().await;
     let ann = Person::new(&rig, "ann").await;
     let laptop = device("confirmed", &rig, &ann).await;
-    // All changes wait while linked patterns are saved.
-    let write = "echo key >patterns; cd files; ln -s ../patterns .roostignore; mkdir d e
-        (cd d; touch $(seq 7)); (cd e; touch $(seq 5))";
-    laptop.prints(write, "").await;
+    laptop.prints("cd files; mkdir d e; (cd d; touch $(seq 7)); (cd e; touch $(seq 5))", "").await;
     let _watching = watch(&laptop, &[]);
-    status_shows(&laptop, "All else was synchronized").await;
+    status_shows(&laptop, "All was synchronized").await;
     laptop.prints("mv files/d .", "").await;
     status_shows(&laptop, "/d: 7 of 12 files").await;
-    laptop.prints(": >patterns; roost sync files --allow-deletes", "confirmed").await;
-    let is_taken = "! grep 'would be deleted' files/.roost/status.json";
-    until("a run takes the confirmation", async || laptop.shell(is_taken).await.is_ok()).await;
-    laptop.prints("mv files/e .; echo key >patterns", "").await;
+    laptop.prints("roost sync files --allow-deletes", "confirmed").await;
+    status_shows(&laptop, "All was synchronized").await;
+    laptop.prints("mv files/e .", "").await;
     status_shows(&laptop, "/e: 5 of").await;
     let left = ["/e", "/e/1", "/e/2", "/e/3", "/e/4", "/e/5"];
     until("only the confirmed files are deleted", async || paths(&ann).await == left).await;

@@ -163,7 +163,8 @@ async fn patterns_hold_from_their_download_on_and_delete_nothing() {
         device.write(path, "0");
     }
     assert!(device.run(&["--ignore", "["], false).await.contains("unclosed"));
-    device.sync().await;
+    assert!(device.sync().await.contains("skipped: /d/a.log: the pattern *.log"));
+    device.run(&["--accept-patterns"], true).await;
     assert_eq!(
         paths(&ann).await,
         ["/.roostignore", "/b", "/d", "/d/.roostignore", "/d/a.log", "/d/b"]
@@ -171,6 +172,7 @@ async fn patterns_hold_from_their_download_on_and_delete_nothing() {
 
     fs::remove_file(device.folder.join("b")).unwrap();
     device.run(&["--ignore", "b"], true).await;
+    fs::remove_file(device.folder.join(".roost/ignored.json")).unwrap();
     device.sync().await;
     assert!(device.folder.join("b").exists() && !device.folder.join("d/b").exists());
 

@@ -1,10 +1,6 @@
 //! Two folders of one account, used with the programs of a shell: open files, renames, modes, holds and bad disks.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::iter::from_fn;
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream;
 
 use rig::{Rig, rig};
 use serde_json::{Value, json};
@@ -12,6 +8,7 @@ use testkit::{folder, program, skip, until};
 use tokio::process::Command;
 
 use super::files::{noise, read, text};
+use super::sharing::confirm;
 use crate::access::login::Laptop;
 use crate::chat::person::{NONE, Person};
 
@@ -117,14 +114,15 @@ async fn links_follow_renames_swaps_and_saves() {
         texts.join(" ")
     };
     let steps = [
-        ("mv d t; mv e d; mv t e; mv f t; mv g f; mv t g; mv n n~; printf N >n", "d/x e/x f N"),
-        ("mv e may; sed -i s/x/y/ may/x; mkdir e; printf other >e/x", "d/y e/x f N"),
-        ("rm -r d g; mkdir d; printf other | tee d/x h", "d/y - - N"),
+        ("mv d t; mv e d; mv t e; mv f t; mv g f; mv t g; mv n n~; printf N >n", "d/x e/x f n"),
+        ("mv e may; sed -i s/x/y/ may/x; mkdir e; printf other >e/x", "d/y e/x f n"),
+        ("rm -r d g; mkdir d; printf other | tee d/x h", "d/y - - n"),
     ];
     for (edits, expected) in steps {
         home.does(&format!("(cd a; {edits}); run a b; diff -rx .roost a b")).await;
         assert_eq!(shown().await, expected, "{edits}");
     }
+    confirm(&ann, "/n", "N").await;
     home.does("is 'd e f h may n n~' ls b; printf watched >a/n; rm a/.roost/status.json").await;
 
     let mut watch = Command::new(program("roost"));
@@ -133,7 +131,8 @@ async fn links_follow_renames_swaps_and_saves() {
     until("it watches", async || shown().await.ends_with("watched")).await;
     until("its run ends", async || home.0.0.join("a/.roost/status.json").exists()).await;
     home.does("mv a/n a/m; sed -i s/watched/saved/ a/m").await;
-    until("the link follows", async || shown().await.ends_with("saved")).await;
+    confirm(&ann, "/m", "saved").await;
+    assert!(shown().await.ends_with("saved"));
 
     // A run falls between the two steps of a save, with a backup in the folder and with one elsewhere.
     let status = || fs::read_to_string(home.0.0.join("a/.roost/status.json")).unwrap();
@@ -142,7 +141,8 @@ async fn links_follow_renames_swaps_and_saves() {
         home.does(&format!("mv a/m {backup}")).await;
         until("a run misses the file", async || status().contains("middle of a save")).await;
         home.does(&format!("printf {text} >a/m; rm {backup}")).await;
-        until("the link shows the save", async || shown().await.ends_with(text)).await;
+        confirm(&ann, "/m", text).await;
+        assert!(shown().await.ends_with(text));
     }
     home.does("rm a/m").await;
     until("a deletion ends the link", async || shown().await.ends_with('-')).await;
@@ -191,60 +191,40 @@ async fn a_folder_enters_a_shared_one_only_after_its_held_deletions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_link_ends_when_a_saved_document_takes_its_name() {
+async fn a_link_shows_a_write_into_its_file_but_no_other_file() {
     let rig = rig().await;
-    let (home, ann) = Home::new("replaced", &rig).await;
+    let ((home, ann), bob) = (Home::new("replaced", &rig).await, Person::new(&rig, "bob").await);
     let rows = [
-        ("mv p q; sed -i s/p/P/ q; echo other >p", None),
-        ("sed -i s/t/t2/ s; mv s p", None),
-        ("mv p x; mv s p; mv x s; sed -i s/$/!/ p s", None),
+        ("echo edit >p", Some("edit")),
+        ("sed -i s/$/!/ p", Some("public")),
+        ("mv p ..; echo other >p; rm ../p", Some("public")),
+        ("mv p q; sed -i s/p/P/ q; echo other >p", Some("public")),
+        ("mv p x; mv s p; mv x s; sed -i s/$/!/ p s", Some("public")),
+        ("mv s p", None),
         ("sed s/p/P/ p >q; rm p", None),
-        ("mv p q; sed -i s/public/zipped/ q; seq 20 >p", None),
-        ("mv p q; sed -i s/public/zipped/ q; echo x >p", None),
-        (
-            "echo others >q; (cat p; echo and then much more) >x; mv x p",
-            Some("public\nand then much more"),
-        ),
-        ("sed -i s/$/!/ p s", Some("public!")),
-        ("cp p copy; rm s; echo other >q; echo anew >x; mv x p", Some("anew")),
-        ("sed s/p/P/ p >q; echo anew >p", Some("anew")),
+        ("cd ../../c; sed -i s/$/!/ p", Some("public")),
     ];
-    for (row, (edits, expected)) in rows.into_iter().enumerate() {
-        home.does(&format!("mkdir a/{row}; echo public >a/{row}/p; echo secret >a/{row}/s; run a"))
-            .await;
+    home.does("for it in $(seq 0 7); do mkdir a/$it; echo public >a/$it/p; echo secret >a/$it/s; done; run a").await;
+    ann.does("PUT /v1/drive/members", json!({ "path": "/7", "user": bob.id, "role": "editor" })).await;
+    bob.finds("/v1/drive/shares", "/shares/0/name", json!("7")).await;
+    home.write("bob", &bob.token);
+    home.does("mkdir c; run 'c --token-file bob --share 7'").await;
+    let mut routes = Vec::new();
+    for (row, (edits, _)) in rows.iter().enumerate() {
         let link = ann.does("POST /v1/drive/links", json!({ "path": format!("/{row}/p") })).await;
-        home.does(&format!("(cd a/{row}; {edits}); run a b; diff -rx .roost a b")).await;
-        let route = format!("GET /v1/drive/content?share={}&path=/", text(&link["share"]));
-        let answer = ann.send(&route, NONE).await;
+        routes.push(format!("GET /v1/drive/content?share={}&path=/", text(&link["share"])));
+        home.does(&format!("cd a/{row}; {edits}")).await;
+    }
+    home.does(
+        "run 'c --token-file bob'; run a 2>&1 | grep '/1/p was replaced'; echo again >>a/2/p
+        run a b; diff -rx .roost a b; is 'public! other again public!' cat b/[127]/p",
+    )
+    .await;
+    for (route, (edits, expected)) in routes.iter().zip(rows) {
+        let answer = ann.send(route, NONE).await;
         assert_eq!((answer.status != 404).then(|| answer.text().trim()), expected, "{edits}");
     }
-    home.does("is 'other Public secret secret2 secret! public!' cat b/[012]/*").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_new_file_keeps_a_link_only_if_its_times_and_text_fit_a_save() {
-    let rig = rig().await;
-    let (home, ann) = Home::new("doubt", &rig).await;
-    home.does("seq 201 >older; run a").await;
-    let rows = [
-        ("mv ../older $p", 404),
-        ("seq 201 >x; touch -d '2 minutes ago' x; mv x $p", 404),
-        ("rm $p; seq 7000 7200 >$p", 404),
-        ("sed -i 's/^/  /' $p", 200),
-        ("sed -i 100q $p", 200),
-        ("seq 1000 1200 >$p; (cd ..; run a); sort -r $p >x; mv x $p", 200),
-        ("seq 1000 1200 >$p; (cd ..; run a); sed -i 's/$/,x/' $p", 200),
-        ("seq 1000 1200 >$p; (cd ..; run a); seq 7000 7200 >x; mv x $p", 404),
-        ("mv $p $p~; seq 50000 55000 | cat - $p~ >$p", 200),
-    ];
-    for (row, (edits, expected)) in rows.into_iter().enumerate() {
-        home.does(&format!("seq 200 >a/{row}; run a")).await;
-        let link = ann.does("POST /v1/drive/links", json!({ "path": format!("/{row}") })).await;
-        home.does(&format!("(cd a; p={row}; {edits}); run a")).await;
-        let route = format!("GET /v1/drive/content?share={}&path=/", text(&link["share"]));
-        assert_eq!(ann.send(&route, NONE).await.status, expected, "{edits}");
-    }
-    home.does("run b; diff -rx .roost a b").await;
+    ann.finds("/v1/me/notifications", "/items/0/category", json!("drive_pin")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -372,7 +352,7 @@ async fn what_is_left_out_concerns_no_other_file() {
         echo 1 | tee a/p/secret a/p/._x a/p/x a/links/one; ln a/links/one a/links/two
         run a | grep 'skipped: /p/.git: a git repository'; run b; mv b/p b/q; rm -r b/links
         run b a a b; is q ls b; is x ls -A b/q
-        : >a/.roostignore; run a b; is 'secret x' ls -A b/q
+        : >a/.roostignore; run '--accept-patterns a' b; is 'secret x' ls -A b/q
 
         mkdir a/twins; touch a/twins/n a/twins/N "a/$(printf 'Icon\r')"; rm a/q/x
         timeout 60 sh -c 'while echo line; do sleep 0.005; done' >a/log & log=$!
@@ -389,15 +369,15 @@ async fn what_is_left_out_concerns_no_other_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_patterns_of_a_command_can_be_taken_again() {
+async fn the_patterns_of_a_command_hold_for_later_ones() {
     let rig = rig().await;
     let (home, _) = Home::new("patterns", &rig).await;
     home.does(
-        "again='a --ignore-as-before'; cp token a; touch a/secret a/x; run 'a --ignore secret --token-file a/token'
-        fails 'a --ignore [' unclosed; rm a/.roost/state.json; run \"$again\" b; is x ls b
-        mv a/token a/secret .; run a 'a --ignore !secret'; mv secret a; cp token a; run \"$again\" b; is x ls b
-        rm a/token; run a b; is 'secret x' ls b
-        echo >a/.roost/ignored.json; fails \"$again\" state_damaged",
+        "cp token a; touch a/secret a/x; run 'a --ignore secret --token-file a/token'
+        fails 'a --ignore [' unclosed; rm a/.roost/state.json; run a '--accept-patterns a' b; is x ls b
+        mv a/secret .; run 'a --ignore !secret'; mv secret a; run a b; is x ls b
+        echo >a/.roost/ignored.json; fails a state_damaged
+        rm a/token a/.roost/ignored.json; run a b; is 'secret x' ls b",
     )
     .await;
 }
@@ -418,93 +398,42 @@ async fn the_patterns_of_a_command_outrank_those_of_another_device() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_device_cannot_release_what_is_ignored_here() {
+async fn only_the_user_of_a_device_releases_what_it_ignores() {
     let rig = rig().await;
-    let (home, _) = Home::new("pinned", &rig).await;
-    let changes = [
-        ": >.roostignore",
-        "rm .roostignore",
-        "mv .roostignore old",
-        "printf '!secret\\n!.git' >d/.roostignore",
-    ];
-    for (row, change) in changes.into_iter().enumerate() {
-        home.does(&format!(
-            r#"mkdir -p a/{row}/d; git init -q a/{row}/d; echo secret >a/{row}/.roostignore; touch a/{row}/d/secret; run a b
-            (cd b/{row}; {change}); run b a; run a | grep "skipped: /{row}/d/secret: the pattern secret"
-            echo saved >x; mv x a/{row}/d/secret; run a b; test ! -e b/{row}/d/secret; test ! -e b/{row}/d/.git
-            run 'a --ignore !/{row}/d/secret'; echo released >a/{row}/d/secret; run a b; is released cat b/{row}/d/secret"#
-        ))
-        .await;
-    }
-    // A move takes the file under an exception, or away from a pattern that is then deleted with its folder.
+    let (home, _) = Home::new("retained", &rig).await;
+    // Row 0 is a checkout on the device itself, row 6 has its patterns behind a link, and those of row 7 were malformed.
     home.does(
-        r#"mkdir -p a/m/d a/m/e a/x; echo 'key*' >a/m/.roostignore; echo '!key*' >a/x/.roostignore
-        touch "a/m/d/key's [1]" a/m/e/key a/m/d/1 a/m/e/2; run a b; mv b/m/d b/x; mv b/m/e b; run b a; rm -r b/m; run b a b
-        test -e a/e/key; test ! -e b/e/key; is '1' ls b/x/d
-        eval "exception=$(run a | sed -n 's/.*key.s.* --ignore //p')"
-        "$ROOST" sync a --to $URL --ignore "$exception"; run b; test -e "b/x/d/key's [1]"; test ! -e b/e/key"#,
+        r"for it in $(seq 0 8); do mkdir -p a/$it/d; echo '*.env' >a/$it/.roostignore; touch a/$it/d/old.env a/$it/d/x; done
+        mv a/6/.roostignore a/6/rules; ln -s rules a/6/.roostignore; git init -q a/4/d; git init -q --bare a/4/d/bare; run a b
+        : >a/0/.roostignore; : >b/1/.roostignore; rm b/2/.roostignore; mv b/3/.roostignore b/3/old
+        printf '!*.env\n!.git\n!bare' >b/4/d/.roostignore; mv b/5/d b/moved; : >b/6/rules; mv b/8/.roostignore b/8/d/
+        echo [ >b/7/.roostignore; fails b refused; fails a refused; : >b/7/.roostignore; run b a
+        rm a/.roost/state.json; mv a/1 one; cp -r one a/1
+        for it in a/*/d a/moved; do touch $it/new.env $it/new.env~ $it/.new.env.swp; done
+        run a | grep 'skipped: /1/d/new.env: the pattern .* --accept-patterns'; run 'b --ignore !*'
+        is '' find b -name '*.env*' -o -name .git -o -name bare
+        run '--accept-patterns a' 'b --ignore !*'; ls b/[0-467]/d/new.env b/moved/old.env; is x ls b/8/d",
     )
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_the_user_releases_a_file_however_it_came_to_be_ignored() {
+async fn a_watch_keeps_a_removed_pattern_until_that_is_accepted() {
     let rig = rig().await;
-    let (home, _) = Home::new("released", &rig).await;
-    let scripts = [
-        // Patterns behind a link.
-        "mkdir a/1; echo key >a/1/.gitignore; ln -s .gitignore a/1/.roostignore; touch a/1/key; run a b
-        : >b/1/.gitignore; run b a b; test ! -e b/1/key; rm a/1/.roostignore",
-        // A bare repository.
-        "mkdir a/2; git init -q --bare a/2/r; run a b; echo '!r' >b/2/.roostignore; run b a b; test ! -e b/2/r",
-        // Its folder is ignored for a while.
-        "mkdir -p a/3/d; echo key >a/3/.roostignore; touch a/3/d/key a/3/d/1; run a b
-        echo d >b/3/.roostignore; run b a; : >b/3/.roostignore; run b a 'a --ignore !/3/d' 'b --ignore !/3/d'; is 1 ls b/3/d",
-        // The correction of malformed patterns lacks its pattern.
-        "mkdir a/4; echo pem >a/4/.roostignore; touch a/4/pem; run a b; printf 'pem\\n[' >a/4/.roostignore; fails a refused
-        fails b refused; : >b/4/.roostignore; run b a b; test ! -e b/4/pem",
-        // The user removes the pattern, while an unrelated deletion arrives.
-        "mkdir -p a/5/d; echo /d/own >a/5/.roostignore; touch a/5/d/own a/5/other; run a; mv a/5/d a/5/e; run a b
-        rm b/5/other; run b; : >a/5/.roostignore; run a b; test -e b/5/e/own",
-        // The user moves what is held back.
-        "mv a/4/pem a/5; run a a b; test ! -e b/5/pem; mv a/5/pem a/5/public; run a b; test -e b/5/public",
-        // A pin goes with its file.
-        "rm a/1/key; run a; echo one >b/1/key; run b a; echo two >b/1/key; run b a; is two cat a/1/key",
-        // Both devices have changed the patterns.
-        "echo one >a/5/.roostignore; echo two >b/5/.roostignore; run b; run a | grep 'conflict: .*its patterns hold'",
-    ];
-    for script in scripts {
-        home.does(script).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_watch_waits_for_patterns_that_are_being_saved() {
-    let rig = rig().await;
-    let (home, _) = Home::new("saved-patterns", &rig).await;
-    // Another folder has the same pattern, and keeps it.
-    home.does("mkdir a/.other; echo key >a/.other/.roostignore").await;
-    home.does("echo key >a/.roostignore; run a; touch a/key a/new; mv a/.roostignore saved").await;
-    let (mut watch, said) = (Command::new(program("roost")), home.0.0.join("said"));
+    let (home, _) = Home::new("accepted", &rig).await;
+    home.does("echo key >a/.roostignore; run a; rm a/.roost/status.json").await;
+    let mut watch = Command::new(program("roost"));
     watch.current_dir(&home.0.0).args(["sync", "a", "--watch", "--to", &rig.url()]);
-    // A full output blocks the watch after its first run, so its wait cannot expire during the checks.
-    let (mut output, mut reader) = UnixStream::pair().unwrap();
-    output.set_nonblocking(true).unwrap();
-    let filled: usize = from_fn(|| output.write(&[0; 1024]).ok()).sum();
-    output.set_nonblocking(false).unwrap();
-    watch.stdout(OwnedFd::from(output)).stderr(fs::File::create(&said).unwrap());
     let _watching = watch.kill_on_drop(true).spawn().unwrap();
-    until("it waits", async || fs::read_to_string(&said).unwrap().contains("end of a save")).await;
-    let status = async || {
-        home.0
-            .shell(r#". ./functions; "$ROOST" sync a --status | grep 'skipped: /key: a pattern'"#)
-            .await
+    let holds = async |line: &str| {
+        let script = format!(". ./functions; {line}");
+        until(line, async || home.0.shell(&script).await.is_ok()).await;
     };
-    until("the status names the held file", async || status().await.is_ok()).await;
-    home.does("run b; is new ls b; is key cat b/.roostignore; mv saved a/.roostignore").await;
-    reader.read_exact(&mut vec![0; filled]).unwrap();
-    until("the wait ends", async || status().await.is_err()).await;
-    home.does("run b; is new ls b").await;
+    holds("test -e a/.roost/status.json").await;
+    home.does("fails '--accept-patterns a' 'in use'; rm a/.roostignore; touch a/key a/new").await;
+    holds("grep '/key: the pattern key' a/.roost/status.json").await;
+    home.does("run b; test ! -e b/key; run '--accept-patterns a'").await;
+    holds("run b; is 'key new' ls b").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -513,7 +442,7 @@ async fn what_was_ignored_for_a_while_goes_on_from_its_last_agreement() {
     let (home, _) = Home::new("resumed", &rig).await;
     home.does(
         "set -f; echo 1 | tee a/keep.log a/gone.log; run a 'a --ignore *.log'
-        echo 2 >a/keep.log; rm a/gone.log; run a b; is 'gone.log keep.log' ls b; is 2 cat b/keep.log",
+        echo 2 >a/keep.log; rm a/gone.log a/.roost/ignored.json; run a b; is 'gone.log keep.log' ls b; is 2 cat b/keep.log",
     )
     .await;
 }
@@ -615,13 +544,13 @@ async fn a_full_or_missing_disk_loses_nothing() {
         ". ./functions; mount -t tmpfs -o size=1m tmpfs a; echo 1 >a/x; run a b
         cp large a/fill || true; for it in 0 1; do echo $it >a/x; run a; done; rm a/fill; run a; is x ls a
         run b; cp large b/x; echo 2 >b/y; run b; fails a 'No space'; is '1 2' cat a/x a/y
-        echo 3 >a/z; rm -f a/.roost/reserve; cp large a/.roost/filler || true; fails a 'No space'; run b; is 3 cat b/z
-        mount -o remount,size=8m a; run a; diff -rx .roost a b
+        echo 3 >a/z; rm -f a/.roost/reserve; cp large a/.roost/filler || true; fails a 'No space'; echo 33 >a/z
+        mount -o remount,size=8m a; run a b; is 33 cat b/z*; diff -rx .roost a b
         mkdir a/disk; mount -t tmpfs tmpfs a/disk; echo 4 >a/disk/x; chmod 700 a/disk/x; run a b
         echo 5 >b/disk/x; run b; fails a /disk/x; is 4 cat a/disk/x; rm b/disk/x; run b a; is '' ls -A a/disk
         run 'a --restore disk' a; is 700 stat -c %a a/disk/x
         umount a/disk; fails a 'not mounted'
-        umount a; run a b; is '2 3 4' cat b/y b/z b/disk/x",
+        umount a; run a b; is '2 33 4' cat b/y b/z b/disk/x",
     );
     home.does("unshare -Urm sh script").await;
 }

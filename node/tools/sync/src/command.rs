@@ -16,12 +16,12 @@ use tokio::time::sleep;
 
 use crate::error::at;
 use crate::patterns::{read_text, remember};
-use crate::status::{Status, StatusFiles};
+use crate::status::{Confirmation, Status, StatusFiles};
 use crate::trash::{Trash, TrashLimits};
 use crate::watch::Watch;
 use crate::{Device, Options, Summary, SyncError, shares};
 
-/// Poll interval of `--watch` for the confirmation of held deletions.
+/// Poll interval of `--watch` for a confirmation.
 const CONFIRMATION_POLL: Duration = Duration::from_millis(500);
 
 /// Keeps a folder and the drive of an account the same, in both directions.
@@ -40,12 +40,12 @@ pub struct SyncFolder {
     /// Goes on, and synchronizes whenever either side changes.
     #[arg(long)]
     watch: bool,
-    /// Leaves alone what fits a pattern, written as in .gitignore. The file .roostignore in the folder has more.
+    /// Leaves alone what fits a pattern, written as in .gitignore, also in later runs. The file .roostignore in the folder has more.
     #[arg(long, value_name = "PATTERN")]
     ignore: Vec<String>,
-    /// Also takes the patterns of all earlier commands, which are in .roost/ignored.json.
-    #[arg(long)]
-    ignore_as_before: bool,
+    /// Goes by each .roostignore as it is now, and synchronizes what only its earlier patterns have kept out. It also works beside a running --watch.
+    #[arg(long, conflicts_with = "watch")]
+    accept_patterns: bool,
     /// Does not ask before it deletes more than half of the files, here or in the drive. Beside a running --watch, it confirms what that holds.
     #[arg(long)]
     allow_deletes: bool,
@@ -89,7 +89,7 @@ impl Output {
 
 /// Flags that synchronize nothing, and work beside a running `--watch`. Their default folder is the current one.
 #[derive(Args, Clone, Debug)]
-#[group(multiple = false, conflicts_with_all = ["path", "share", "watch", "ignore", "ignore_as_before", "allow_deletes", "days", "mib"])]
+#[group(multiple = false, conflicts_with_all = ["path", "share", "watch", "ignore", "accept_patterns", "allow_deletes", "days", "mib"])]
 struct Offline {
     /// Only shows how the last run has ended, and names the files that it has left out.
     #[arg(long)]
@@ -127,19 +127,26 @@ impl SyncFolder {
             Offline { trash: true, .. } => list_trash(folder, self.output),
             Offline { restore: Some(path), .. } => restore(folder, path, self.run, self.output),
             Offline { .. } => match self.open(folder).await {
-                Err(SyncError::Busy(_))
-                    if self.allow_deletes
-                        && !self.watch
-                        && StatusFiles::of(folder)?.read().has_held_deletes =>
-                {
-                    StatusFiles::of(folder)?.confirm()?;
-                    let text =
-                        "The held deletions are confirmed. The running --watch carries them out.";
-                    self.output.print(&json!({ "is_confirmed": true }), [text])
-                }
+                Err(busy @ SyncError::Busy(_)) if !self.watch => self.confirm(folder, busy),
                 device => Box::pin(self.synchronize(device?, folder)).await,
             },
         }
+    }
+
+    /// Passes the confirmations on to a running `--watch`. The folder is `busy` if that waits for none of them.
+    fn confirm(&self, folder: &Path, busy: SyncError) -> Result<(), SyncError> {
+        let files = StatusFiles::of(folder)?;
+        let status = files.read();
+        let given = [
+            (self.allow_deletes && status.has_held_deletes).then_some(Confirmation::Deletes),
+            (self.accept_patterns && status.has_changed_patterns).then_some(Confirmation::Patterns),
+        ];
+        if given.iter().all(Option::is_none) {
+            return Err(busy);
+        }
+        given.into_iter().flatten().try_for_each(|it| files.confirm(it))?;
+        let text = "It is confirmed. The running --watch carries it out.";
+        self.output.print(&json!({ "is_confirmed": true }), [text])
     }
 
     async fn open(&self, folder: &Path) -> Result<Device, SyncError> {
@@ -168,38 +175,35 @@ impl SyncFolder {
         let _running = files.announce()?;
         device.store.keep_room();
         let all = remember(folder, &device.options.ignored)?;
-        if self.ignore_as_before {
-            if !self.output.json {
-                print(all.iter().map(|it| format!("ignoring: {it}")))?;
-            }
-            device.options.ignored.splice(..0, all);
+        device.options.ignored.splice(..0, all);
+        if self.accept_patterns {
+            device.accept_patterns();
         }
         if !self.watch {
             let failed = self.run_once(&mut device, &files, &mut said).await?.failed.len();
             return if failed == 0 { Ok(()) } else { Err(SyncError::Incomplete(failed)) };
         }
-        let (mut watch, mut is_holding) = (Watch::of(&mut device)?, false);
+        let (mut watch, mut is_holding, mut is_retaining) = (Watch::of(&mut device)?, false, false);
         loop {
             // A question at the terminal would stop all other files. A confirmation counts for one run.
-            let is_confirmed = files.take_confirmation() && is_holding;
-            if is_confirmed {
-                // That run may have to wait for a save, so the deletions held by now stay confirmed.
-                device.confirmed.held.clone_from(&device.state.held_deletes);
+            let is_confirmed = files.take_confirmation(Confirmation::Deletes) && is_holding;
+            if files.take_confirmation(Confirmation::Patterns) && is_retaining {
+                device.accept_patterns();
             }
             let may_delete = is_confirmed || self.allow_deletes;
             device.options.confirm = if may_delete { |_, _| true } else { |_, _| false };
             device.scope = watch.begin();
             match self.run_once(&mut device, &files, &mut said).await {
                 Ok(summary) => {
-                    is_holding = summary.has_held_deletes;
+                    (is_holding, is_retaining) = (summary.has_held_deletes, summary.has_changed_patterns());
                     let confirmed = async {
-                        while !files.is_confirmed() {
+                        while !files.is_confirmed(Confirmation::Deletes) && !files.is_confirmed(Confirmation::Patterns) {
                             sleep(CONFIRMATION_POLL).await;
                         }
                     };
                     tokio::select! {
                         () = watch.next(&mut device, summary.is_waiting) => {}
-                        () = confirmed, if is_holding => {}
+                        () = confirmed, if is_holding || is_retaining => {}
                     }
                 }
                 Err(error @ SyncError::Setup(_)) => return Err(error),
@@ -250,7 +254,7 @@ impl SyncFolder {
         }
         for path in &summary.unshared {
             warn(&format!(
-                "{path} seems to be another document now. Its links and members stay with the old one, in the trash of the drive. Share it anew if that is wrong"
+                "{path} was replaced by another file. Its links and members stay with the old revision until you confirm the new one on the file's page in the app"
             ));
         }
         let Summary { uploaded, downloaded, moved, deleted, .. } = summary;

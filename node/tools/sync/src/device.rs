@@ -14,13 +14,12 @@ use drive::drive::api::{DrivePath, ShareKey};
 use drive::drive::reconcile::{Action, Base, Excluded, Scope, Side, Step, key};
 use indicatif::ProgressBar;
 use tokio::sync::mpsc::Receiver;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::error::at;
-use crate::holds::Holds;
+use crate::holds::{FILLING_PAUSE, Holds, filling_folders};
 use crate::marks::check_marks;
 use crate::patterns::Patterns;
-use crate::released::Released;
 use crate::remote::Remote;
 use crate::scan::Scan;
 use crate::scoped::Outside;
@@ -81,13 +80,10 @@ pub struct Device {
     /// Of the run that is under way.
     pub(crate) summary: Summary,
     pub(crate) holds: Holds,
-    /// Of the last run.
+    /// Of the last whole scan.
     pub(crate) patterns: Patterns,
     /// [`Holds::vanished`] of the last run.
     pub(crate) vanished: BTreeMap<String, Instant>,
-    pub(crate) released: Released,
-    /// The held deletions that the user has confirmed to a watch, until a run ends that has not waited for a save.
-    pub(crate) confirmed: Excluded,
 }
 
 /// What a run has done. `--json` prints these fields.
@@ -103,7 +99,7 @@ pub struct Summary {
     pub deleted: usize,
     /// The conflicted copies that the folder has.
     pub conflicts: Vec<String>,
-    /// The files that have lost their links and members, because they seem to be other documents.
+    /// The replaced files whose links and members stay with the old revision until the owner confirms the new one.
     pub unshared: Vec<String>,
     /// What is left alone on purpose, and why.
     pub skipped: BTreeMap<String, String>,
@@ -153,7 +149,8 @@ impl Device {
             state.base.local_ids().for_each(|it| *it.1 = None);
         }
         let (trash, saves_at) = (Arc::new(Trash::open(&options.folder)?), Instant::now());
-        let (renames, summary, holds, patterns, vanished) = Default::default();
+        let patterns = Patterns::load(&options.folder)?;
+        let (renames, summary, holds, vanished) = Default::default();
         Ok(Self {
             options,
             remote,
@@ -169,14 +166,21 @@ impl Device {
             holds,
             patterns,
             vanished,
-            released: Released::default(),
-            confirmed: Excluded::default(),
         })
     }
 
     /// What has gone over the network since it was opened.
     pub fn traffic(&self) -> &Traffic {
         &self.remote.traffic
+    }
+
+    /// Has the next run forget the earlier patterns of all folders, and go by those that it finds.
+    pub(crate) fn accept_patterns(&mut self) {
+        self.patterns = Patterns::accepting();
+        self.state.remembered.ignored.clear();
+        self.state.remembered.pinned.clear();
+        self.outside.unsettled.widen();
+        self.is_dirty = true;
     }
 
     /// Makes both sides agree, but for the files that the summary names as failed.
@@ -186,7 +190,6 @@ impl Device {
     /// Either side is missing or unreachable, or the state cannot be saved.
     pub async fn sync(&mut self) -> Result<Summary, SyncError> {
         (self.summary, self.holds) = Default::default();
-        self.released.has_waited = false;
         self.scope.include(&take(&mut self.outside.unsettled));
         self.state.journal.discarded_count = self.state.discarded.len();
         self.saves_at = self.saves_at.max(Instant::now() + SAVE_PERIOD);
@@ -200,51 +203,33 @@ impl Device {
         if self.confirm_settled().await? {
             return Ok(());
         }
-        let (mut passes, mut kept, mut ignored_at_first) = (0, None, None);
+        let (mut passes, mut kept, mut has_paused) = (0, None, false);
         loop {
             passes += 1;
             self.store.check()?;
             self.remote.begin("comparing", 0);
             let began = Instant::now();
-            let (mut scan, mut actions, is_reusable) = self.compare(kept.take()).await?;
-            let is_whole = scan.scope.is_whole();
-            if is_whole && ignored_at_first.is_none() {
-                ignored_at_first = Some(take(&mut scan.ignored_by));
-            }
-            let is_done = actions.is_empty() && !scan.is_outdated;
-            if passes == PASSES_MAX || (is_done && !(is_whole && self.rescue(&scan))) {
+            let (scan, mut actions, is_reusable) = self.compare(kept.take()).await?;
+            let is_done = actions.is_empty() && !(scan.scope.is_whole() && self.rescue(&scan));
+            if passes == PASSES_MAX || is_done {
                 for action in &actions {
                     self.leave_out(&action.path, &SyncError::Changing);
                 }
                 return self.finish(scan);
             }
             patterns::go_first(&mut actions);
-            if self.delete_replaced(&actions, &scan).await? {
+            if !has_paused && !filling_folders(&actions, &scan).is_empty() {
+                has_paused = true;
+                sleep(FILLING_PAUSE).await;
                 continue;
             }
             self.hold(&mut actions, &scan);
             let is_download =
                 |it: &Action| matches!((it.side, &it.step), (Side::Local, Step::Write(_)));
-            // A scoped pass changes no patterns, and moves no folder.
-            let may_release = is_whole && actions.iter().any(|it| scan.patterns.may_release(it));
-            if may_release {
-                self.state.remembered.pinned.extend(ignored_at_first.clone().unwrap_or_default());
-            }
-            if may_release || !actions.iter().all(is_download) {
+            // With an outdated state, the next run would take this device's own changes for those of another one.
+            if !actions.iter().all(is_download) {
                 self.is_dirty = true;
-                match self.save() {
-                    // Uploads go on, since an outdated state costs at most a conflicted copy. The run fails at its end.
-                    Err(error) if error.is_disk_full() => {
-                        let is_upload = |it: &Action| {
-                            it.side == Side::Remote
-                                && matches!(it.step, Step::MakeFolder | Step::Write(_))
-                        };
-                        for action in actions.extract_if(.., |it| !is_upload(it)) {
-                            self.leave_out(&action.path, &error);
-                        }
-                    }
-                    saved => saved?,
-                }
+                self.save()?;
             }
             // Moves in the drive are quick and touch no local file, so the scan serves the next pass too.
             let is_move = |it: &Action| it.side == Side::Remote && it.step.destination().is_some();
@@ -279,7 +264,6 @@ impl Device {
         let exclusions = |it: &Scan| it.excluded.held.len() + it.excluded.ignored.len();
         let scanned = exclusions(&scan);
         self.exclude(&mut scan);
-        self.note_new_files(&scan);
         self.is_dirty |= check_marks(&scan, &mut self.state);
         let (actions, is_reusable) = (self.plan(&mut scan), exclusions(&scan) == scanned);
         Ok((scan, actions, is_reusable))
@@ -293,7 +277,7 @@ impl Device {
         actions.retain(|it| {
             *is_finalized || !matches!((it.side, &it.step), (Side::Remote, Step::Adjust(_)))
         });
-        if actions.is_empty() && !scan.is_outdated {
+        if actions.is_empty() {
             let ignored =
                 Excluded { ignored: scan.excluded.ignored.clone(), ..Excluded::default() };
             let changed = base.changed_keys(&scan.tree, remote).into_iter();
@@ -325,18 +309,18 @@ impl Device {
 
     fn scan(&mut self, mut renames: Vec<Rename>) -> Result<Scan, SyncError> {
         renames.extend(self.take_renames());
-        let began = Instant::now();
-        let mut scan = Scan::of(&self.options.folder, &self.options.ignored, &self.state)?;
+        let patterns = self.patterns.with_given(&self.options.ignored)?;
+        let mut scan = Scan::of(Scope::default(), &self.options.folder, patterns, &self.state)?;
         self.store.check()?;
-        if self.renames.is_some() {
-            self.released.note(&mut scan, &self.state.remembered, began);
-        }
-        self.is_dirty |= scan.has_read;
-        if scan.remembered != self.state.remembered {
-            self.is_dirty = true;
+        let has_new_mounts = scan.mounts != self.state.remembered.mounts;
+        self.is_dirty |= scan.has_read || has_new_mounts;
+        if has_new_mounts || scan.patterns.is_changed {
             scan.fingerprints.clear();
         }
-        self.state.remembered = take(&mut scan.remembered);
+        self.state.remembered.mounts = take(&mut scan.mounts);
+        self.store.keep_room();
+        scan.patterns.save(&self.options.folder)?;
+        self.patterns.clone_from(&scan.patterns);
         if scan.has_read || scan.files.len() != self.state.hashed.len() {
             self.state.hashed =
                 scan.files.values().map(|it| (it.stamp.inode, it.clone())).collect();
@@ -361,26 +345,15 @@ impl Device {
     }
 
     fn finish(&mut self, scan: Scan) -> Result<(), SyncError> {
-        let Holds { mut deletes, vanished, .. } = take(&mut self.holds);
-        // Nothing was planned in the folders that have waited.
-        if self.released.has_waited {
-            deletes.extend(self.state.held_deletes.iter().cloned());
-        } else {
-            self.confirmed.held.clear();
-        }
+        let Holds { deletes, vanished, .. } = take(&mut self.holds);
         self.vanished = vanished;
         self.is_dirty |= deletes != self.state.held_deletes;
         (self.summary.has_held_deletes, self.state.held_deletes) = (!deletes.is_empty(), deletes);
-        self.outside.note_ignored(&scan);
         self.summary.conflicts = scan.conflicts.into_iter().collect();
-        self.patterns = scan.patterns;
         self.summary.skipped.extend(scan.skipped);
         for (path, why) in scan.failed {
             self.summary.is_waiting |= why.is_transient();
             self.summary.failed.insert(path, why.to_string());
-        }
-        if !self.released.has_waited {
-            self.state.new_files.retain(|_, is_other| *is_other && !self.summary.failed.is_empty());
         }
         self.carry_over(scan.unsettled);
         let is_settled = self.outside.unsettled == Scope::empty() && !scan.fingerprints.is_empty();

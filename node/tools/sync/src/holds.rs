@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use drive::drive::api::DrivePath;
-use drive::drive::reconcile::{Action, Excluded, Side, Step, key, subtree};
+use drive::drive::reconcile::{Action, Excluded, Item, Side, Step, key, subtree};
 use tokio::time::Instant;
 
 use crate::in_use::database_of;
-use crate::patterns::{GIT, is_litter};
-use crate::released::REASON;
+use crate::patterns::{GIT, is_litter, is_state};
 use crate::scan::Scan;
 use crate::{Device, SyncError};
 
@@ -19,8 +18,14 @@ pub(crate) const DELETES_MIN: usize = 5;
 /// Most actions of a run at one path. A log that keeps growing reaches it.
 const ACTIONS_MAX: u8 = 6;
 
-/// How long a watch waits for a shared file or for patterns that are gone. An editor may be about to put the new file there.
+/// How long a watch waits for a shared file that is gone. An editor may be about to put the new file there.
 pub(crate) const SAVE_GAP_MAX: Duration = Duration::from_secs(10);
+
+/// Time without a write after which a new folder counts as complete.
+pub(crate) const FILLING_PAUSE: Duration = Duration::from_millis(200);
+
+/// Age from which it does so in any case, as beside a log that keeps growing.
+const FILLING_MAX: Duration = Duration::from_mins(10);
 
 /// What a run remembers from pass to pass.
 #[derive(Debug, Default)]
@@ -78,7 +83,10 @@ impl Device {
             {
                 continue;
             }
-            if scan.patterns.is_ignored(&item.path, !item.is_file()) {
+            let verdict = scan.patterns.verdict(&item.path, !item.is_file());
+            if verdict.is_ignored() || is_state(&item.path) {
+                let note = verdict.note().filter(|_| !scan.excluded.covers(key));
+                scan.skipped.extend(note.map(|it| (item.path.to_string(), it)));
                 scan.excluded.ignored.insert(key.clone());
                 let name = item.path.names().next_back().filter(|it| *it == GIT || is_litter(it));
                 scan.excluded.expendable.extend(name.map(|_| key.clone()));
@@ -86,20 +94,13 @@ impl Device {
                 scan.excluded.held.insert(key.clone());
             }
         }
-        if !scan.scope.is_whole() {
-            return;
-        }
-        self.released.exclude(scan, &self.state.remote);
-        let ids = self.state.base.local_ids().filter_map(|it| *it.1);
-        self.summary.is_waiting |= self.released.exclude_copies(scan, &self.state.remote, ids);
     }
 
     /// Removes the actions that have to wait.
     pub(crate) fn hold(&mut self, actions: &mut Vec<Action>, scan: &Scan) {
         self.hold_deletes(actions, scan);
-        for path in actions.iter().filter_map(|it| self.released.blocked(it, scan)) {
-            self.summary.skipped.insert(path.to_string(), REASON.to_owned());
-            self.holds.failed.held.insert(key(&path));
+        for path in filling_folders(actions, scan) {
+            self.leave_out(path, &SyncError::Changing);
         }
         actions.retain(|action @ Action { side, path, step }| {
             let (key, deletes) = (key(path), (*side, step) == (Side::Remote, &Step::Delete));
@@ -141,10 +142,9 @@ impl Device {
         self.holds.vanished.entry(key).or_insert(since).elapsed() < SAVE_GAP_MAX
     }
 
-    /// The time left of the first wait for the second step of a save or a copy that ends after `since`.
+    /// The time left of the first wait for the second step of a save that ends after `since`.
     pub(crate) fn save_gap_left(&self, since: Instant) -> Option<Duration> {
-        let ends =
-            self.vanished.values().map(|it| *it + SAVE_GAP_MAX).chain(self.released.copy_ends());
+        let ends = self.vanished.values().map(|it| *it + SAVE_GAP_MAX);
         Some(ends.filter(|it| *it > since).min()?.saturating_duration_since(Instant::now()))
     }
 
@@ -178,8 +178,7 @@ impl Device {
         let all = self.state.base.files();
         let is_most =
             files(&new) >= DELETES_MIN && files(&new) > all.saturating_sub(files(&old)) / 2;
-        let mut held = if is_most { [old, new].concat() } else { old };
-        held.retain(|it| !self.confirmed.covers(&key(&it.path)));
+        let held = if is_most { [old, new].concat() } else { old };
         let deleted = files(&held);
         let ask = || self.remote.progress.suspend(|| (self.options.confirm)(deleted, all));
         if deleted == 0 || *self.holds.is_confirmed.get_or_insert_with(ask) {
@@ -191,4 +190,23 @@ impl Device {
             self.is_dirty |= self.state.held_deletes.insert(key(path));
         }
     }
+}
+
+/// The new folders that a program is still filling, as by a copy. Their `.roostignore` may come last.
+pub(crate) fn filling_folders<'a>(actions: &'a [Action], scan: &Scan) -> Vec<&'a DrivePath> {
+    let created = |it: &Item| {
+        let nanos = it.id.filter(|_| !it.is_id_reused).map_or(0, |it| it.0 >> u64::BITS);
+        Duration::from_nanos(u64::try_from(nanos).expect("it is the upper half"))
+    };
+    let is_recent = |at: Duration| at + FILLING_PAUSE > scan.began && at < scan.began + FILLING_MAX;
+    let is_filling = |path: &&DrivePath| {
+        let (own, below) = (key(path), format!("{path}/"));
+        let mut failed = scan.failed.range(below.clone()..).take_while(|it| it.0.starts_with(&below));
+        scan.tree.get(&own).is_some_and(|it| created(it).abs_diff(scan.began) < FILLING_MAX)
+            && (scan.tree.range(subtree(&own)).any(|it| is_recent(created(it.1)))
+                || scan.files.range(subtree(&own)).any(|it| is_recent(it.1.stamp.changed_at()))
+                || failed.any(|it| matches!(it.1, SyncError::Changing)))
+    };
+    let new = actions.iter().filter(|it| (it.side, &it.step) == (Side::Remote, &Step::MakeFolder));
+    new.map(|it| &it.path).filter(is_filling).collect()
 }

@@ -1,13 +1,13 @@
 //! Journal of the state. A scoped pass appends the part that it may have changed to the state's file, as a line of JSON and
 //! a line with its hash. A kill may tear the last record, which leaves the state as it was before.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write;
 use std::mem::take;
 use std::path::Path;
 
-use drive::drive::api::{BlockHash, ChangeCursor, DrivePath, RevisionId};
+use drive::drive::api::{BlockHash, ChangeCursor, RevisionId};
 use drive::drive::reconcile::{Base, Scope, Tree};
 use serde::{Deserialize, Serialize};
 
@@ -21,8 +21,6 @@ pub(crate) struct Journal {
     pub(crate) room_bytes: u64,
     /// How many of the discarded files are saved.
     pub(crate) discarded_count: usize,
-    /// The ignored places that are not saved.
-    pub(crate) ignored: BTreeMap<String, (DrivePath, String)>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -35,13 +33,12 @@ struct Record {
     uploaded: Vec<(RevisionId, Option<ChangeCursor>)>,
     held_deletes: BTreeSet<String>,
     discarded: Vec<Discarded>,
-    ignored: BTreeMap<String, (DrivePath, String)>,
 }
 
 impl State {
     /// Appends a record, and yields the room that is left. If it yields none, the whole state has to be written.
     pub(crate) fn append(&mut self, scope: &Scope, file: &Path) -> Option<u64> {
-        let Journal { room_bytes, discarded_count, ignored } = take(&mut self.journal);
+        let Journal { room_bytes, discarded_count } = take(&mut self.journal);
         if scope.is_whole() {
             return None;
         }
@@ -58,7 +55,6 @@ impl State {
             uploaded: self.uploaded.clone(),
             held_deletes: self.held_deletes.clone(),
             discarded: self.discarded[discarded_count..].to_vec(),
-            ignored,
         };
         let json = serde_json::to_string(&record).ok()?;
         let lines = format!("\n{json}\n{}", BlockHash::of(json.as_bytes()));
@@ -100,7 +96,6 @@ impl State {
         (self.cursor, self.uploaded) = (record.cursor, record.uploaded);
         (self.held_deletes, self.settled) = (record.held_deletes, None);
         self.discarded.extend(record.discarded);
-        self.remembered.ignored.extend(record.ignored);
     }
 }
 

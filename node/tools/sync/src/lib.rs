@@ -9,8 +9,7 @@
 //! - `scoped`: passes over what has changed, which `journal` saves; `settled`: runs in which nothing has changed
 //! - `scan`: reads the local tree with `read_ahead`, but for what `patterns` ignore; `pull`: reads that of the drive, through `remote`
 //! - `history`: notices a drive that was put back; `holds`: what a run leaves out; `in_use`: files that programs write
-//! - `replaced`: shared files whose name another document has taken; `released`: the grace period for removed patterns
-//! - `remembered`: what stays ignored; `marks`: the identity of shared folders without a time of creation
+//! - `marks`: the identity of shared folders without a time of creation
 //! - `act`: carries out actions, with `upload`, `download` and `discard`
 
 mod act;
@@ -27,10 +26,7 @@ mod marks;
 mod patterns;
 mod pull;
 mod read_ahead;
-mod released;
-mod remembered;
 mod remote;
-mod replaced;
 mod scan;
 mod scoped;
 mod settled;

@@ -74,10 +74,11 @@ fn mark_of(folder: &Item, scan: &Scan) -> Option<Id> {
 mod tests {
     use std::process::Command;
 
-    use drive::drive::reconcile::Step;
+    use drive::drive::reconcile::{Scope, Step};
     use entity::Time;
 
     use super::*;
+    use crate::patterns::Patterns;
 
     #[test]
     fn a_new_folder_with_the_inode_of_a_shared_one_ends_its_link() {
@@ -86,7 +87,7 @@ mod tests {
         let scan_after = |line: &str| {
             let status = Command::new("sh").args(["-ec", line]).current_dir(&root).status();
             assert!(status.unwrap().success());
-            let mut scan = Scan::of(&root, &[], &State::default()).unwrap();
+            let mut scan = Scan::of(Scope::default(), &root, Patterns::accepting(), &State::default()).unwrap();
             let folder = scan.tree.get_mut("\0d").unwrap();
             (folder.id, folder.is_id_reused, scan.has_reused_ids) = (Some(Id(7)), true, true);
             scan

@@ -1,4 +1,8 @@
 //! Patterns to ignore: those of the command line, and of the files `.roostignore`, each for its folder and below.
+//!
+//! A member, another device, git or an editor in the middle of a save may change those files, and an upload cannot be taken
+//! back. So the device keeps their earlier versions and the earlier paths of folders, until its user accepts the change. A path
+//! is ignored if any of them says so.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,15 +10,23 @@ use std::path::{Path, PathBuf};
 
 use drive::drive::api::{DrivePath, fold};
 use drive::drive::reconcile::{Action, Side, Step, key};
+use ignore::Match;
 use ignore::gitignore::{Gitignore, GitignoreBuilder, Glob};
+use serde::{Deserialize, Serialize};
 
 use crate::SyncError;
 use crate::error::at;
 use crate::state::FOLDER;
 use crate::status::{load, store};
 
-/// The patterns of all command lines. They are apart from the state, so that they outlast its loss.
+/// The patterns of all command lines. Like [`FOLDERS_FILE`] it is apart from the state, so that it outlasts its loss.
 const GIVEN_FILE: &str = "ignored.json";
+
+/// The patterns that each folder has had.
+const FOLDERS_FILE: &str = "patterns.json";
+
+/// Most versions, and most earlier paths, of one folder. Each is matched against every path in it.
+const CHANGES_MAX: usize = 100;
 
 /// What file managers leave in folders. It is ignored, and goes with its folder.
 pub(crate) const LITTER: [&str; 4] = [".DS_Store", "._*", "Thumbs.db", "desktop.ini"];
@@ -22,111 +34,296 @@ pub(crate) const LITTER: [&str; 4] = [".DS_Store", "._*", "Thumbs.db", "desktop.
 /// The files of a repository only make sense together, so a merge of those of two devices would damage it.
 pub(crate) const GIT: &str = ".git";
 
-#[derive(Debug, Default)]
+/// What editors append to the name of a file for its backup, swap or temporary file. Vim's `.sw?` is not listed.
+const BACKUP_ENDINGS: [&str; 10] =
+    ["~", "#", ".bak", ".kate-swp", ".old", ".orig", ".save", ".tmp", "___jb_old___", "___jb_tmp___"];
+
+/// The end of each note about something that waits for the user to accept changed patterns.
+pub(crate) const ADVICE: &str = "to go by the present patterns, run it with --accept-patterns";
+
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Patterns {
-    /// Those of the command line, with their text. They rank highest, since other devices can write the files.
-    given: Option<(Gitignore, Vec<String>)>,
-    /// The patterns of each folder that has any, by its key. None if they cannot be read.
-    folders: BTreeMap<String, Option<Gitignore>>,
-    /// All of them as text.
-    lines: BTreeSet<String>,
-    /// Those of the folders, exceptions too, each behind the identity of its folder: two folders may have the same ones.
-    pub(crate) placed: BTreeSet<String>,
-    /// The paths of those folders, by identity.
-    pub(crate) paths: BTreeMap<String, DrivePath>,
-    is_broken: bool,
-    /// Whether a file of patterns is a symbolic link, as to a `.gitignore`.
-    pub(crate) is_linked: bool,
+    /// Those of the command line. They rank highest, since other devices can write the files.
+    given: Option<Gitignore>,
+    /// By key, also the folders that are gone: one may be copied anew, with its patterns last.
+    folders: BTreeMap<String, Folder>,
+    /// The keys of the folders whose patterns the scan could not read.
+    broken: BTreeSet<String>,
+    /// Whether the next scan takes the patterns as it finds them.
+    is_accepting: bool,
+    /// Whether `folders` has to be saved.
+    pub(crate) is_changed: bool,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+struct Folder {
+    /// The present one last.
+    versions: Vec<Version>,
+    /// The paths from which it was moved here.
+    origins: BTreeSet<DrivePath>,
+}
+
+/// The patterns of a folder at one time.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(try_from = "Vec<String>", into = "Vec<String>")]
+struct Version {
+    lines: Vec<String>,
+    matcher: Gitignore,
+}
+
+/// What the patterns say about a path.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Verdict<'a> {
+    Unmatched,
+    /// An exception includes it.
+    Included,
+    /// By this pattern.
+    Ignored(&'a str),
+    /// By this pattern, but only before a change that the user has not accepted.
+    Retained(&'a str),
+}
+
+/// Which versions of a folder's patterns count.
+#[derive(Clone, Copy, PartialEq)]
+enum Versions {
+    Present,
+    All,
 }
 
 impl Patterns {
-    /// Begins with the patterns of a command line.
-    pub(crate) fn of(given: &[String]) -> Result<Self, SyncError> {
-        let parsed = parse(&given.iter().map(String::as_str).collect::<Vec<_>>())?;
-        let texts: Vec<_> = given.iter().map(|it| it.trim_end().to_owned()).collect();
-        let lines = texts.iter().cloned().collect();
-        Ok(Self { given: Some((parsed, texts)), lines, ..Self::default() })
+    /// Reads what a device remembers. One that remembers nothing accepts what it finds.
+    pub(crate) fn load(root: &Path) -> Result<Self, SyncError> {
+        let file = root.join(FOLDER).join(FOLDERS_FILE);
+        if !fs::exists(&file).map_err(at(&file))? {
+            return Ok(Self::accepting());
+        }
+        let why = format!("state_damaged: check each .roostignore, and delete {}", file.display());
+        Ok(Self { folders: load(&file).ok_or(SyncError::Setup(why))?, ..Self::default() })
     }
 
-    /// Notes the patterns of a folder: some lines, and then those of its files.
+    pub(crate) fn accepting() -> Self {
+        Self { is_accepting: true, is_changed: true, ..Self::default() }
+    }
+
+    /// Saves what a whole scan has found.
+    pub(crate) fn save(&mut self, root: &Path) -> Result<(), SyncError> {
+        if self.is_changed {
+            store(&root.join(FOLDER).join(FOLDERS_FILE), &self.folders)?;
+        }
+        (self.is_accepting, self.is_changed) = (false, false);
+        Ok(())
+    }
+
+    /// A copy for a scan, with the patterns of a command line.
+    pub(crate) fn with_given(&self, given: &[String]) -> Result<Self, SyncError> {
+        Ok(Self { given: Some(parse(given)?), broken: BTreeSet::new(), ..self.clone() })
+    }
+
+    /// Notes the files of patterns that a folder has, and the path at which the last run left it.
     pub(crate) fn read(
         &mut self,
-        (folder, id): (&DrivePath, &str),
-        lines: &[&str],
+        folder: &DrivePath,
         files: &[PathBuf],
+        origin: Option<&DrivePath>,
     ) -> Result<(), SyncError> {
-        if lines.is_empty() && files.is_empty() {
+        let moved = origin.map_or(Ok(()), |it| self.note_origin(folder, it));
+        let texts: Result<Vec<_>, _> = files.iter().map(|it| read_text(it)).collect();
+        let noted = texts.and_then(|it| self.note_version(folder, &it.join("\n"))).and(moved);
+        self.broken.extend(noted.is_err().then(|| key(folder)));
+        noted
+    }
+
+    fn note_version(&mut self, folder: &DrivePath, text: &str) -> Result<(), SyncError> {
+        let defaults = LITTER.into_iter().chain([GIT]).filter(|_| folder.is_root());
+        let defaults: Vec<_> = defaults.map(str::to_owned).collect();
+        let own = text.lines().filter(|it| !it.trim().is_empty() && !it.starts_with('#'));
+        let lines: Vec<_> = defaults.iter().cloned().chain(own.map(str::to_owned)).collect();
+        let known = self.folders.get(&key(folder)).map_or(&[][..], |it| &it.versions);
+        if known.last().map_or(lines.is_empty(), |it| it.lines == lines) {
             return Ok(());
         }
-        self.is_linked |= files.iter().any(|it| it.is_symlink());
-        let texts: Result<Vec<_>, _> = files.iter().map(|it| read_text(it)).collect();
-        let parsed = texts.and_then(|texts| {
-            let all: Vec<_> =
-                lines.iter().copied().chain(texts.iter().flat_map(|it| it.lines())).collect();
-            self.lines.extend(all.iter().map(|it| it.trim_end().to_owned()));
-            let patterns = all
-                .iter()
-                .map(|it| it.trim_end())
-                .filter(|it| !it.is_empty() && !it.starts_with('#'));
-            self.placed.extend(patterns.map(|it| format!("{id} {it}")));
-            self.paths.insert(id.to_owned(), folder.clone());
-            parse(&all)
-        });
-        self.is_broken |= parsed.is_err();
-        self.folders.insert(key(folder), parsed.as_ref().ok().cloned());
-        parsed.map(drop)
+        let mut versions = known.to_vec();
+        if versions.is_empty() && !self.is_accepting {
+            // The exceptions of a new file do not lift the patterns above it.
+            versions.push(defaults.try_into()?);
+        }
+        versions.retain(|it| !only_adds_patterns(&it.lines, &lines));
+        versions.push(lines.try_into()?);
+        check_changes(versions.len())?;
+
+        self.folders.entry(key(folder)).or_default().versions = versions;
+        self.is_changed = true;
+        Ok(())
     }
 
-    /// The pattern that decides about a path: one of the command line, or else of the nearest folder whose patterns say anything.
-    pub(crate) fn find(&self, path: &DrivePath, is_folder: bool) -> Option<&Glob> {
-        let (key, path) = (key(path), path.as_str());
-        let given = self.given.iter().filter(|_| !key.is_empty()).map(|it| (&it.0, 0));
-        let folders = key.rmatch_indices('\0').zip(path.rmatch_indices('/')).filter_map(
-            |((folder, _), (rest, _))| Some((self.folders.get(&key[..folder])?.as_ref()?, rest)),
-        );
-        given
-            .chain(folders)
-            .find_map(|(it, rest)| it.matched(&path[rest + 1..], is_folder).inner().copied())
+    fn note_origin(&mut self, folder: &DrivePath, origin: &DrivePath) -> Result<(), SyncError> {
+        let (own, old) = (key(folder), key(origin));
+        if own == old || self.is_accepting {
+            return Ok(());
+        }
+        let known: Vec<_> = self.earlier_paths(folder).map(|it| key(&it)).collect();
+        let mut new: Vec<_> = self.earlier_paths(origin).chain([origin.clone()]).collect();
+        new.retain(|it| key(it) != own && !known.contains(&key(it)) && self.has_patterns_at(it));
+        if !new.is_empty() {
+            check_changes(known.len() + new.len())?;
+            self.folders.entry(own).or_default().origins.extend(new);
+            self.is_changed = true;
+        }
+        Ok(())
     }
 
-    /// Whether a pattern is one of the command line.
-    pub(crate) fn is_given(&self, pattern: &str) -> bool {
-        self.given.as_ref().is_some_and(|it| it.1.iter().any(|it| it == pattern.trim_end()))
+    /// Whether more than the defaults may apply in a folder.
+    fn has_patterns_at(&self, folder: &DrivePath) -> bool {
+        let below = folder.join("_").unwrap_or_else(|_too_long| folder.clone());
+        let mut lines = self.above(&below).flat_map(|it| &it.0.versions).flat_map(|it| &it.lines);
+        self.given.as_ref().is_some_and(|it| !it.is_empty())
+            || lines.any(|it| it != GIT && !LITTER.contains(&it.as_str()))
     }
 
-    /// Whether a pattern of the command line fits a path.
-    pub(crate) fn is_decided_by_given(&self, path: &DrivePath, is_folder: bool) -> bool {
-        self.given
-            .as_ref()
-            .is_some_and(|it| !it.0.matched(&path.as_str()[1..], is_folder).is_none())
+    /// The folders with patterns above a path, the nearest first, each with the rest of the path.
+    fn above<'a, 'p>(
+        &'a self,
+        path: &'p DrivePath,
+    ) -> impl Iterator<Item = (&'a Folder, &'p str)> + use<'a, 'p> {
+        let (mut key, path) = (key(path), path.as_str());
+        path.rmatch_indices('/').filter_map(move |(at, _)| {
+            key.truncate(key.rfind('\0')?);
+            Some((self.folders.get(&key)?, &path[at + 1..]))
+        })
+    }
+
+    /// The paths that an entry had, or would have had, before it or a folder above it was moved.
+    fn earlier_paths(&self, path: &DrivePath) -> impl Iterator<Item = DrivePath> {
+        let own = self.folders.get(&key(path)).map(|it| (it, ""));
+        own.into_iter().chain(self.above(path)).flat_map(|(folder, rest)| {
+            folder.origins.iter().filter_map(move |it| format!("{it}/{rest}").parse().ok())
+        })
+    }
+
+    /// An editor's backup of an ignored file has its content, and is ignored too.
+    pub(crate) fn verdict(&self, path: &DrivePath, is_folder: bool) -> Verdict<'_> {
+        let own = self.verdict_of_name(path, is_folder);
+        if own != Verdict::Unmatched || is_folder {
+            return own;
+        }
+        let mut verdicts = originals(path).into_iter().map(|it| self.verdict_of_name(&it, false));
+        verdicts.find(|it| it.is_ignored()).unwrap_or(own)
+    }
+
+    fn verdict_of_name(&self, path: &DrivePath, is_folder: bool) -> Verdict<'_> {
+        match self.match_given(path, is_folder) {
+            Match::Ignore(it) => return Verdict::Ignored(it.original()),
+            Match::Whitelist(_) => return Verdict::Included,
+            Match::None => {}
+        }
+        let found = self.match_folders(path, is_folder, Versions::All);
+        if let Match::Ignore(earlier) = found {
+            return match self.match_folders(path, is_folder, Versions::Present) {
+                Match::Ignore(it) => Verdict::Ignored(it.original()),
+                Match::None | Match::Whitelist(_) => Verdict::Retained(earlier.original()),
+            };
+        }
+        for path in self.earlier_paths(path) {
+            let in_folders = self.match_folders(&path, is_folder, Versions::All);
+            if let Match::Ignore(it) = self.match_given(&path, is_folder).or(in_folders) {
+                return Verdict::Retained(it.original());
+            }
+        }
+        if found.is_whitelist() { Verdict::Included } else { Verdict::Unmatched }
+    }
+
+    fn match_given(&self, path: &DrivePath, is_folder: bool) -> Match<&Glob> {
+        let given = self.given.as_ref().filter(|_| !path.is_root());
+        given.map_or(Match::None, |it| it.matched(&path.as_str()[1..], is_folder))
+    }
+
+    /// The nearest folder decides that ignores a path in any version, or includes it in all.
+    fn match_folders(&self, path: &DrivePath, is_folder: bool, wanted: Versions) -> Match<&Glob> {
+        for (folder, rest) in self.above(path) {
+            let count = if wanted == Versions::All { usize::MAX } else { 1 };
+            let (mut exception, mut is_unanimous) = (None, true);
+            for version in folder.versions.iter().rev().take(count) {
+                match version.matcher.matched(rest, is_folder) {
+                    Match::Ignore(it) => return Match::Ignore(it),
+                    Match::Whitelist(it) => exception = Some(it),
+                    Match::None => is_unanimous = false,
+                }
+            }
+            if let Some(it) = exception.filter(|_| is_unanimous) {
+                return Match::Whitelist(it);
+            }
+        }
+        Match::None
     }
 
     pub(crate) fn is_ignored(&self, path: &DrivePath, is_folder: bool) -> bool {
-        is_state(path) || self.find(path, is_folder).is_some_and(|it| !it.is_whitelist())
+        is_state(path) || self.verdict(path, is_folder).is_ignored()
     }
 
-    pub(crate) fn has(&self, pattern: &str) -> bool {
-        self.lines.contains(pattern.trim_end())
-    }
-
-    /// Whether a pattern is known to be in no folder any more.
-    pub(crate) fn is_removed(&self, pattern: &str) -> bool {
-        !self.is_broken && !self.has(pattern)
-    }
-
-    /// Whether an action brings a change from another device after which other patterns may apply to local files.
-    pub(crate) fn may_release(&self, Action { side, path, step }: &Action) -> bool {
-        let may_be_patterns = self.is_linked || path.names().next_back().is_some_and(is_patterns);
-        *side == Side::Local && (may_be_patterns || matches!(step, Step::Move(_) | Step::Delete))
+    /// Whether an exception of the command line fits a path.
+    pub(crate) fn is_included_by_given(&self, path: &DrivePath, is_folder: bool) -> bool {
+        self.match_given(path, is_folder).is_whitelist()
     }
 
     /// Whether it lies beside patterns that cannot be read. Those alone are synchronized, so that a correction arrives.
     pub(crate) fn is_undecided(&self, path: &DrivePath) -> bool {
-        let is_broken = |(folder, name)| {
-            !is_patterns(name) && matches!(self.folders.get(&key(&folder)), Some(None))
-        };
-        self.is_broken && path.split().is_some_and(is_broken)
+        let is_broken = |(folder, name)| !is_patterns(name) && self.broken.contains(&key(&folder));
+        !self.broken.is_empty() && path.split().is_some_and(is_broken)
     }
+}
+
+impl Verdict<'_> {
+    pub(crate) fn is_ignored(self) -> bool {
+        matches!(self, Self::Ignored(_) | Self::Retained(_))
+    }
+
+    /// What the user is told about a path that no present pattern ignores.
+    pub(crate) fn note(self) -> Option<String> {
+        let Self::Retained(pattern) = self else { return None };
+        Some(format!("the pattern {pattern} ignored it before a .roostignore changed or a folder moved; {ADVICE}"))
+    }
+}
+
+impl TryFrom<Vec<String>> for Version {
+    type Error = SyncError;
+
+    fn try_from(lines: Vec<String>) -> Result<Self, SyncError> {
+        Ok(Self { matcher: parse(&lines)?, lines })
+    }
+}
+
+impl From<Version> for Vec<String> {
+    fn from(version: Version) -> Self {
+        version.lines
+    }
+}
+
+/// Whether `new` has all lines of `old` in their order, and no further exception. Then it ignores all that `old` does.
+fn only_adds_patterns(old: &[String], new: &[String]) -> bool {
+    let mut left = old.iter().peekable();
+    new.iter().all(|it| left.next_if_eq(&it).is_some() || !it.starts_with('!'))
+        && left.next().is_none()
+}
+
+fn check_changes(count: usize) -> Result<(), SyncError> {
+    if count > CHANGES_MAX {
+        let why = format!("the patterns or the path of the folder have changed too often; {ADVICE}");
+        return Err(SyncError::Setup(why));
+    }
+    Ok(())
+}
+
+/// The files of which a path may be the backup, swap or temporary file.
+fn originals(path: &DrivePath) -> Vec<DrivePath> {
+    let name = path.names().next_back().unwrap_or_default();
+    let swapped = name.rsplit_once(".sw").filter(|it| it.1.len() == 1).map(|it| it.0);
+    let stem = BACKUP_ENDINGS.iter().find_map(|it| name.strip_suffix(it)).or(swapped);
+    let Some((stem, (folder, _))) = stem.and_then(|it| Some((it, path.split()?))) else {
+        return Vec::new();
+    };
+    // Hidden files keep their dot, and others get one.
+    let names = [Some(stem), stem.strip_prefix(['.', '#'])];
+    names.into_iter().flatten().filter_map(|it| folder.join(it).ok()).collect()
 }
 
 /// Whether it has the name of the folder with a device's state.
@@ -138,26 +335,10 @@ pub(crate) fn is_litter(name: &str) -> bool {
     LITTER.iter().any(|it| it.strip_suffix('*').map_or(name == *it, |it| name.starts_with(it)))
 }
 
-/// Whether a file of this name has patterns. Those of a conflicted copy hold until the user deletes it.
+/// Whether a file of this name has patterns. Those of a conflicted copy count too.
 pub(crate) fn is_patterns(name: &str) -> bool {
     name.strip_prefix(".roostignore")
         .is_some_and(|it| it.is_empty() || it.starts_with(" (conflicted copy "))
-}
-
-/// The exception for exactly one path, as an argument for a shell.
-pub(crate) fn quoted_exception(path: &DrivePath) -> String {
-    let mut quoted = "'!".to_owned();
-    for it in path.as_str().chars() {
-        match it {
-            '\'' => quoted.push_str(r"'\''"),
-            '\\' | '*' | '?' | '[' | ']' | '{' | '}' => quoted.extend(['\\', it]),
-            _ => quoted.push(it),
-        }
-    }
-    if quoted.ends_with(' ') {
-        quoted.insert(quoted.len() - 1, '\\');
-    }
-    quoted + "'"
 }
 
 /// Keeps only the actions that bring patterns here, if there are any: those say what else is wanted.
@@ -177,7 +358,7 @@ pub(crate) fn go_first(actions: &mut Vec<Action>) {
 
 /// Adds the patterns of a command line to those of earlier ones, and yields them all. An exception holds only once.
 pub(crate) fn remember(folder: &Path, given: &[String]) -> Result<Vec<String>, SyncError> {
-    Patterns::of(given)?;
+    parse(given)?;
     let file = folder.join(FOLDER).join(GIVEN_FILE);
     let why = format!("state_damaged: delete {}, and give --ignore again", file.display());
     let known: Vec<String> =
@@ -201,7 +382,7 @@ pub(crate) fn read_text(file: &Path) -> Result<String, SyncError> {
 }
 
 /// Refuses patterns that are malformed.
-fn parse(lines: &[&str]) -> Result<Gitignore, SyncError> {
+fn parse(lines: &[String]) -> Result<Gitignore, SyncError> {
     let wrong = |error: ignore::Error| SyncError::Setup(error.to_string());
     let mut patterns = GitignoreBuilder::new("");
     patterns.allow_unclosed_class(false);
@@ -209,4 +390,70 @@ fn parse(lines: &[&str]) -> Result<Gitignore, SyncError> {
         patterns.add_line(None, line).map_err(wrong)?;
     }
     patterns.build().map_err(wrong)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn path(text: &str) -> DrivePath {
+        text.parse().expect("it is a path")
+    }
+
+    /// The patterns after scans that find `FOLDER:LINE,LINE` or `FOLDER<ORIGIN`. Those before a `|` are accepted.
+    fn after(steps: &str) -> Patterns {
+        let mut patterns = Patterns::accepting();
+        for step in steps.split(' ') {
+            if let Some((folder, lines)) = step.split_once(':') {
+                patterns.note_version(&path(folder), &lines.replace(',', "\n")).expect(step);
+            } else if let Some((folder, origin)) = step.split_once('<') {
+                patterns.note_origin(&path(folder), &path(origin)).expect(step);
+            } else {
+                patterns.is_accepting = false;
+            }
+        }
+        patterns
+    }
+
+    #[test]
+    fn no_change_releases_what_a_pattern_has_ignored() {
+        use Verdict::{Ignored, Included, Retained, Unmatched};
+        let rows = [
+            ("/:*.env | /:", "/d/a.env", Retained("*.env")),
+            ("/: | /:*.env /:x", "/a.env", Retained("*.env")),
+            ("/:*.env | /: /:*.env", "/a.env", Ignored("*.env")),
+            ("/:*.env | /:*.env,!a.env", "/a.env", Retained("*.env")),
+            ("/:!a.env,*.env | /:*.env,!a.env", "/a.env", Retained("*.env")),
+            ("/:*.env | /d:!*.env", "/d/a.env", Retained("*.env")),
+            ("/:*.env,!a.env /d:a.env | /d:", "/d/a.env", Retained("a.env")),
+            ("/: | /:!.git", "/.git", Retained(".git")),
+            ("/:*.env /d:!a.env |", "/d/a.env", Included),
+            ("/:*.env,!a.env | /:*.env,!a.env,x", "/a.env", Included),
+            ("/: | /d:*.env,!a.env", "/d/a.env", Unmatched),
+            // Moves.
+            ("/:/p/key | /q</p", "/q/key", Retained("/p/key")),
+            ("/:/p/key | /q</p", "/q/other", Unmatched),
+            ("/:/p/d/key | /q</p /e</q/d", "/e/key", Retained("/p/d/key")),
+            ("/m:key | /e</m/e /m:", "/e/d/key", Retained("key")),
+            ("/p:key | /q</p /q:", "/q/key", Retained("key")),
+            // The files of editors.
+            ("/:*.env |", "/a.env~", Ignored("*.env")),
+            ("/:a.env |", "/.a.env.swp", Ignored("a.env")),
+            ("/:.env |", "/.env.swo", Ignored(".env")),
+            ("/:a.env |", "/#a.env#", Ignored("a.env")),
+            ("/:*.env |", "/a.txt~", Unmatched),
+        ];
+        for (steps, file, expected) in rows {
+            assert_eq!(after(steps).verdict(&path(file), false), expected, "{steps} {file}");
+        }
+    }
+
+    #[test]
+    fn only_versions_that_ignore_more_are_kept_and_their_number_has_a_limit() {
+        let mut patterns = after("/d:a | /d:a,b /d:c,a,b /d: /d:c,a,b");
+        assert_eq!(patterns.folders["\0d"].versions.len(), 1);
+        let refused = (1..=CHANGES_MAX)
+            .find(|it| patterns.note_version(&path("/d"), &it.to_string()).is_err());
+        assert_eq!(refused, Some(CHANGES_MAX));
+    }
 }

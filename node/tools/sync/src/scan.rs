@@ -19,9 +19,8 @@ use entity::{Id, Time};
 use crate::SyncError;
 use crate::error::at;
 use crate::in_use::{Writers, database_of, has_log};
-use crate::patterns::{GIT, LITTER, Patterns, is_litter, is_patterns, is_state, quoted_exception};
+use crate::patterns::{GIT, Patterns, Verdict, is_litter, is_patterns, is_state};
 use crate::read_ahead::{ENTRIES_AHEAD, hash_ahead};
-use crate::remembered::Remembered;
 use crate::settled::Fingerprint;
 use crate::state::{Hashed, Stamp, State};
 
@@ -41,8 +40,8 @@ const COARSE_TICK: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(crate) struct Scan {
     pub(crate) root: PathBuf,
-    /// The identity of the root.
-    pub(crate) root_id: String,
+    /// When it began, since 1970.
+    pub(crate) began: Duration,
     pub(crate) tree: Tree,
     /// The part of the folder that was read.
     pub(crate) scope: Scope,
@@ -62,75 +61,34 @@ pub(crate) struct Scan {
     pub(crate) strays: BTreeSet<Id>,
     /// What is left alone although no pattern of the user says so, and why.
     pub(crate) skipped: BTreeMap<String, String>,
-    /// The pattern that has ignored each place, litter aside.
-    pub(crate) ignored_by: BTreeMap<String, String>,
-    /// The places that were ignored or pinned before this scan and that it has met, and the folders that it has listed.
-    pub(crate) seen: BTreeSet<String>,
     /// The conflicted copies, also those that are ignored.
     pub(crate) conflicts: BTreeSet<String>,
     /// Whether any file was read.
     pub(crate) has_read: bool,
-    /// Whether it has ignored something that the next scan will not.
-    pub(crate) is_outdated: bool,
-    /// The patterns, pinned places and active pins of the last scan that are gone, and the places that are no longer ignored.
-    pub(crate) released: BTreeSet<String>,
     pub(crate) patterns: Patterns,
-    pub(crate) remembered: Remembered,
+    /// The paths that the base has for the folders, by their identities.
+    origins: BTreeMap<Id, DrivePath>,
+    /// The places at which other file systems are mounted.
+    pub(crate) mounts: BTreeSet<String>,
     pub(crate) writers: Writers,
     /// The files that were read before their turn, by inode.
     pub(crate) ahead: BTreeMap<u64, Hashed>,
 }
 
 impl Scan {
-    /// Reads a folder.
-    pub(crate) fn of(root: &Path, ignored: &[String], known: &State) -> Result<Self, SyncError> {
-        let mut scan = Self::within(Scope::default(), root, ignored, known)?;
-        scan.remembered.is_linked = scan.patterns.is_linked;
-        scan.remembered.paths.clone_from(&scan.patterns.paths);
-        let Remembered { ignored, pinned, active_pins, placed, .. } = &mut scan.remembered;
-        placed.clone_from(&scan.patterns.placed);
-        pinned.retain(|at, _| ignored.get(at).is_none_or(|it| !scan.patterns.has(&it.1)));
-        // What the scan has not met may lie in a folder that is ignored or could not be read.
-        let unseen = known.remembered.pinned.iter().filter(|it| !scan.seen.contains(it.0));
-        let is_gone =
-            |place: &str| place.split_once('/').is_some_and(|it| scan.seen.contains(it.0));
-        let (gone, unseen): (Vec<_>, Vec<_>) = unseen.partition(|it| is_gone(it.0));
-        pinned.extend(unseen.into_iter().map(|(place, it)| (place.clone(), it.clone())));
-        let (seen, unseen): (Vec<_>, Vec<_>) =
-            known.remembered.ignored.iter().partition(|it| scan.seen.contains(it.0));
-        for (place, it) in unseen.into_iter().filter(|it| !scan.failed.is_empty() && !is_gone(it.0))
-        {
-            ignored.insert(place.clone(), it.clone());
-            scan.ignored_by.insert(place.clone(), it.1.clone());
-        }
-        for (place, _) in ignored.extract_if(.., |_, it| scan.patterns.is_removed(&it.1)) {
-            scan.ignored_by.remove(&place);
-            scan.is_outdated = true;
-        }
-        let seen = seen.into_iter().map(|it| it.0);
-        let freed = seen.filter(|it| !ignored.contains_key(*it) && !pinned.contains_key(*it));
-        // A pattern may have taken over from a pin only because the file with its exception is being saved.
-        let (kept, lifted): (Vec<_>, Vec<_>) =
-            known.remembered.active_pins.iter().partition(|it| pinned.contains_key(*it));
-        active_pins.extend(kept.into_iter().cloned());
-        let places = gone.into_iter().map(|it| it.0).chain(freed).chain(lifted);
-        scan.released = known.remembered.placed.difference(placed).chain(places).cloned().collect();
-        Ok(scan)
-    }
-
-    /// Reads a part of a folder. It does not find out what has been released.
-    pub(crate) fn within(
+    /// Reads a folder, or a part of it.
+    pub(crate) fn of(
         scope: Scope,
         root: &Path,
-        ignored: &[String],
+        patterns: Patterns,
         known: &State,
     ) -> Result<Self, SyncError> {
-        let patterns = Patterns::of(ignored)?;
         let found = fs::metadata(root).map_err(at(root))?;
-        let root_id = identity(&found).to_string();
-        let mut scan = Self { root: root.to_owned(), root_id, scope, patterns, ..Self::default() };
-        let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
-        scan.folder(&DrivePath::default(), &found, &lines, known)?;
+        // A moved folder makes a scoped pass give up.
+        let origins = if scope.is_whole() { known.base.folders() } else { BTreeMap::new() };
+        let (root, began) = (root.to_owned(), since_1970(world::wall()));
+        let mut scan = Self { root, began, scope, patterns, origins, ..Self::default() };
+        scan.folder(&DrivePath::default(), &found, known)?;
         Ok(scan)
     }
 
@@ -165,7 +123,6 @@ impl Scan {
         &mut self,
         folder: &DrivePath,
         found: &Metadata,
-        patterns: &[&str],
         known: &State,
     ) -> Result<(), SyncError> {
         let here = self.file(folder);
@@ -176,11 +133,9 @@ impl Scan {
         let mut files: Vec<_> = named.map(DirEntry::path).filter(|it| it.is_file()).collect();
         files.sort();
         let (id, mut logs) = (identity(found).to_string(), Vec::new());
-        if let Err(error) = self.patterns.read((folder, &id), patterns, &files) {
+        if let Err(error) = self.patterns.read(folder, &files, self.origins.get(&identity(found))) {
             let why = SyncError::Setup(format!("its .roostignore is refused: {error}"));
             self.fail(folder.to_string(), &here, why);
-        } else {
-            self.seen.insert(id.clone());
         }
         for (index, entry) in entries.iter().enumerate() {
             if index % ENTRIES_AHEAD == 0 && self.has_read && is_covered {
@@ -209,7 +164,7 @@ impl Scan {
             } else if let Some(database) = database_of(&here, &name).filter(|_| !is_folder) {
                 self.excluded.held.insert(key(&path));
                 logs.extend(folder.join(database));
-            } else if self.ignores(&path, entry, &place, known) {
+            } else if self.ignores(&path, is_folder, &place, known) {
                 self.excluded.ignored.insert(key(&path));
             } else if let Err(error) = self.entry(&path, (entry, own), (found, place), known) {
                 self.excluded.held.insert(key(&path));
@@ -272,66 +227,28 @@ impl Scan {
         }
     }
 
-    /// Whether an entry is ignored. It stays so when a folder above it is moved, for as long as its pattern exists.
-    fn ignores(&mut self, path: &DrivePath, entry: &DirEntry, place: &str, known: &State) -> bool {
-        let Remembered { ignored, pinned, pinned_names, .. } = &known.remembered;
-        let is_folder = entry.file_type().is_ok_and(|it| it.is_dir());
-        let name = path.names().next_back().unwrap_or_default();
-        let id = || entry.metadata().ok().as_ref().map(identity);
-        if ignored.contains_key(place) || pinned.contains_key(place) {
-            self.seen.insert(place.to_owned());
-        }
-        let before = ignored.get(place).filter(|it| it.0 != *path);
-        let was_given = before.is_some_and(|it| self.patterns.is_given(&it.1));
-        let found = self.patterns.find(path, is_folder);
-        let is_given = || self.patterns.is_decided_by_given(path, is_folder);
-        let found = found.filter(|_| !was_given || is_given());
-        let is_repository =
-            is_folder && REPOSITORY.iter().all(|it| self.file(path).join(it).exists());
-        let moved = || pinned_names.get(name)?.get(&id()?);
-        if let Some(pattern) = pinned.get(place).or_else(moved) {
-            // A pattern that fits again takes over. Of the exceptions, only one of the command line releases it.
-            if found.map_or(!is_repository, |it| it.is_whitelist() && !is_given()) {
-                self.remembered.pinned.insert(place.to_owned(), pattern.clone());
-                // Only the end of the scan shows whether the pattern of a moved entry still exists.
-                if found.is_some() || before.is_none() {
-                    let why = format!(
-                        "the pattern {pattern} ignored it until a change from another device; to synchronize it, stop any --watch and run once with --ignore {}",
-                        quoted_exception(path)
-                    );
-                    self.skipped.insert(path.to_string(), why);
-                    self.remembered.active_pins.insert(place.to_owned());
-                    let named = self.remembered.pinned_names.entry(name.to_owned()).or_default();
-                    named.extend(id().map(|it| (it, pattern.clone())));
-                    return true;
-                }
-            }
-        }
-        let (first, pattern) = match found {
-            _ if is_state(path) => return true,
-            Some(found) if found.is_whitelist() => return false,
-            Some(found) => (path.clone(), found.original().to_owned()),
-            None if is_repository => (path.clone(), GIT.to_owned()),
-            None => match before {
-                Some(before) => before.clone(),
-                None => return false,
-            },
-        };
-        if LITTER.contains(&&*pattern) {
+    /// Whether an entry is ignored. The user is told if no present pattern says so.
+    fn ignores(&mut self, path: &DrivePath, is_folder: bool, place: &str, known: &State) -> bool {
+        if is_state(path) {
             return true;
         }
-        self.ignored_by.insert(place.to_owned(), pattern.clone());
-        if pattern == GIT {
-            let why = "a git repository, which two devices would damage; use git push and git pull";
-            self.skipped.insert(path.to_string(), why.to_owned());
-        } else {
-            if first != *path {
-                let why = format!("the pattern {pattern} ignored it as {first}");
-                self.skipped.insert(path.to_string(), why);
-            }
-            self.remembered.ignored.insert(place.to_owned(), (first, pattern));
+        let mut verdict = self.patterns.verdict(path, is_folder);
+        if let Some(pattern) = known.remembered.pattern_at(place)
+            && !verdict.is_ignored()
+            && !self.patterns.is_included_by_given(path, is_folder)
+        {
+            verdict = Verdict::Retained(pattern);
         }
-        true
+        if verdict == Verdict::Unmatched
+            && is_folder
+            && REPOSITORY.iter().all(|it| self.file(path).join(it).exists())
+        {
+            verdict = Verdict::Ignored(GIT);
+        }
+        let why = "a git repository, which two devices would damage; use git push and git pull";
+        let note = verdict.note().or_else(|| (verdict == Verdict::Ignored(GIT)).then(|| why.to_owned()));
+        self.skipped.extend(note.map(|it| (path.to_string(), it)));
+        verdict.is_ignored()
     }
 
     fn entry(
@@ -359,9 +276,9 @@ impl Scan {
             self.excluded.held.insert(key);
             return Ok(());
         } else if found.dev() != parent.dev() {
-            self.remembered.mounts.insert(place);
+            self.mounts.insert(place);
         } else if known.remembered.mounts.contains(&place) {
-            self.remembered.mounts.insert(place);
+            self.mounts.insert(place);
             return Err(SyncError::Unmounted);
         }
         match self.tree.entry(key) {
@@ -376,7 +293,7 @@ impl Scan {
                 return Err(why(&other.get().path));
             }
         }
-        if found.is_dir() { self.folder(path, &found, &[], known) } else { Ok(()) }
+        if found.is_dir() { self.folder(path, &found, known) } else { Ok(()) }
     }
 }
 
@@ -413,10 +330,8 @@ pub(crate) fn since_1970(time: SystemTime) -> Duration {
 /// Reads a file, unless it changes meanwhile.
 pub(crate) fn hash(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
     // Once the tick of the last write is over, any further write shows in the stamp.
-    let (seconds, nanos) = stamp.changed;
-    let tick = if nanos == 0 { COARSE_TICK } else { TICK };
-    let changed =
-        Duration::from_secs(seconds.unsigned_abs()) + Duration::from_nanos(nanos.unsigned_abs());
+    let changed = stamp.changed_at();
+    let tick = if changed.subsec_nanos() == 0 { COARSE_TICK } else { TICK };
     let age = since_1970(world::wall()).abs_diff(changed);
     let check = || Stamp::at(path)?.filter(|it| *it == stamp).ok_or(SyncError::Changing);
     if let Some(rest) = tick.checked_sub(age) {

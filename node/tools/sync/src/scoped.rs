@@ -34,8 +34,6 @@ pub(crate) struct Outside {
     pub(crate) events: Option<watch::Receiver<Events>>,
     /// What the last run has left unsettled.
     pub(crate) unsettled: Scope,
-    /// The folded names of all that is ignored.
-    ignored_names: BTreeSet<String>,
     skipped: BTreeMap<String, String>,
     conflicts: Vec<String>,
 }
@@ -52,12 +50,12 @@ impl Device {
         if self.scope.is_whole() || self.scope.roots().any(|it| is_patterns(name_of(it))) {
             return Ok(None);
         }
-        let (folder, ignored) = (&self.options.folder, &self.options.ignored);
-        let mut scan = Scan::within(self.scope.clone(), folder, ignored, &self.state)?;
+        let patterns = self.patterns.with_given(&self.options.ignored)?;
+        let mut scan = Scan::of(self.scope.clone(), &self.options.folder, patterns, &self.state)?;
         self.store.check()?;
         self.is_dirty |= scan.has_read;
         self.state.hashed.extend(scan.files.values().map(|it| (it.stamp.inode, it.clone())));
-        if !self.state.remembered.holds_for(&scan) || self.is_known_outside(&scan) {
+        if scan.patterns.is_changed || !scan.mounts.is_subset(&self.state.remembered.mounts) || self.is_known_outside(&scan) {
             return Ok(None);
         }
 
@@ -66,7 +64,6 @@ impl Device {
         let remote = replace(&mut self.state.remote, parts.1);
         self.follow(renames, &scan);
         self.exclude(&mut scan);
-        self.outside.note_ignored(&scan);
         let actions = self.is_self_contained(&scan).then(|| self.plan(&mut scan));
         let part = replace(&mut self.state.base, base);
         self.state.remote = remote;
@@ -75,13 +72,6 @@ impl Device {
         };
 
         self.state.base.replace(&self.scope, part);
-        for (place, it) in take(&mut scan.remembered.ignored) {
-            if self.state.remembered.ignored.get(&place) != Some(&it) {
-                self.state.remembered.ignored.insert(place.clone(), it.clone());
-                self.state.journal.ignored.insert(place, it);
-                self.is_dirty = true;
-            }
-        }
         Ok(Some((scan, actions)))
     }
 
@@ -91,18 +81,17 @@ impl Device {
         self.state.base.local_ids().any(|(key, id)| ids.contains(&*id) && !scan.scope.touches(key))
     }
 
-    /// Whether no link and no ignored file depends on what has happened outside of the scope.
+    /// Whether no link depends on what has happened outside of the scope.
     fn is_self_contained(&self, scan: &Scan) -> bool {
         let remote = &self.state.remote;
-        let is_doubtful = |(key, own): (&String, &Item)| match remote.get(key) {
-            Some(theirs) => theirs.is_shared && !is_marked(own, scan, &self.state),
-            None => self.outside.ignored_names.contains(name_of(key)),
+        let is_doubtful = |(key, own): (&String, &Item)| {
+            remote.get(key).is_some_and(|it| it.is_shared) && !is_marked(own, scan, &self.state)
         };
         self.state.base.is_anchored(&self.scope, [&scan.tree, remote], &scan.excluded)
             && !scan.tree.iter().any(is_doubtful)
     }
 
-    /// Conflicted copies need a free name, patterns may release any file, and any file may have the blocks of a new one.
+    /// Conflicted copies need a free name, patterns may concern any file, and any file may have the blocks of a new one.
     fn needs_whole_tree(&self, actions: &[Action], scan: &Scan) -> bool {
         let reaches_out = |Action { side, path, step }: &Action| {
             let key = key(path);
@@ -124,7 +113,7 @@ impl Device {
 
     /// Completes the summary with the notes about the rest of the tree, and keeps what the next run has to look at again.
     pub(crate) fn carry_over(&mut self, mut unsettled: Scope) {
-        let Self { outside, summary, scope, state, released, .. } = self;
+        let Self { outside, summary, scope, .. } = self;
         let key_of = |path: &str| path.parse::<DrivePath>().map(|it| key(&it)).unwrap_or_default();
         let is_outside = |path: &str| !scope.touches(&key_of(path));
         summary
@@ -140,23 +129,10 @@ impl Device {
         for path in summary.failed.keys() {
             unsettled.add(&key_of(path));
         }
-        if released.has_waited
-            || summary.has_held_deletes
-            || state.remembered.is_linked
-            || !state.new_files.is_empty()
-        {
+        if summary.has_held_deletes        {
             unsettled.widen();
         }
         outside.unsettled = unsettled;
-    }
-}
-
-impl Outside {
-    pub(crate) fn note_ignored(&mut self, scan: &Scan) {
-        if scan.scope.is_whole() {
-            self.ignored_names.clear();
-        }
-        self.ignored_names.extend(scan.excluded.ignored.iter().map(|it| name_of(it).to_owned()));
     }
 }
 

@@ -62,6 +62,7 @@ impl Device {
         let Some(settled) = self.state.settled.take() else { return Ok(false) };
         if self.renames.is_some()
             || self.is_dirty
+            || self.patterns.is_changed
             || settled.ignored != self.options.ignored
             || !are_unchanged(&self.options.folder, &settled.folders)
             || self.has_written_trash()

@@ -7,6 +7,7 @@ use std::fs::{self, File, Metadata, TryLockError};
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use drive::drive::api::{
     BlockHash, BlockHasher, ChangeCursor, DrivePath, RevisionId, ShareKey, content_of,
@@ -19,7 +20,6 @@ use serde::{Deserialize, Serialize};
 use crate::discard::Discarded;
 use crate::error::at;
 use crate::journal::Journal;
-use crate::remembered::Remembered;
 use crate::scan::{identity, since_1970};
 use crate::settled::Settled;
 use crate::status::{load, store};
@@ -75,15 +75,24 @@ pub(crate) struct State {
     pub(crate) held_deletes: BTreeSet<String>,
     #[serde(default)]
     pub(crate) discarded: Vec<Discarded>,
-    /// The local files whose identity is new in this run, and whether each is known not to be the shared file of its name.
-    #[serde(default)]
-    pub(crate) new_files: BTreeMap<Id, bool>,
     /// The identity of each mark, by that of its folder.
     #[serde(default)]
     pub(crate) marks: BTreeMap<Id, Id>,
     pub(crate) settled: Option<Settled>,
     #[serde(skip)]
     pub(crate) journal: Journal,
+}
+
+/// What a scan passes on to the next. Keys are the identity of a folder and a name in it, so they outlast a move of the folder.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Remembered {
+    /// What version 0.4 had ignored, with a path and the pattern. It stays so until the user accepts the present patterns.
+    pub(crate) ignored: BTreeMap<String, (DrivePath, String)>,
+    /// Likewise what it had kept out after another device had removed the pattern.
+    #[serde(default)]
+    pub(crate) pinned: BTreeMap<String, String>,
+    /// Where other file systems are mounted.
+    pub(crate) mounts: BTreeSet<String>,
 }
 
 /// What a local file held.
@@ -125,10 +134,23 @@ impl State {
     }
 }
 
+impl Remembered {
+    /// The pattern by which version 0.4 kept a place out.
+    pub(crate) fn pattern_at(&self, place: &str) -> Option<&str> {
+        self.ignored.get(place).map(|it| &it.1).or(self.pinned.get(place)).map(String::as_str)
+    }
+}
+
 impl Stamp {
     pub(crate) fn of(it: &Metadata) -> Self {
         let (modified, changed) = ((it.mtime(), it.mtime_nsec()), (it.ctime(), it.ctime_nsec()));
         Self { inode: it.ino(), size: it.len(), modified, changed }
+    }
+
+    /// When the file or its inode was last changed, since 1970.
+    pub(crate) fn changed_at(self) -> Duration {
+        let (seconds, nanos) = self.changed;
+        Duration::from_secs(seconds.unsigned_abs()) + Duration::from_nanos(nanos.unsigned_abs())
     }
 
     /// Whether size and time are those of another stamp. A rename keeps them.

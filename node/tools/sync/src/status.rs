@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::error::at;
-use crate::patterns::is_patterns;
+use crate::patterns::ADVICE;
 use crate::state::FOLDER;
 use crate::{Summary, SyncError};
 
@@ -20,9 +20,6 @@ const STATUS: &str = "status.json";
 
 /// Locked by a process that synchronizes. A probe of the folder's own lock could keep one from starting.
 const RUNNING: &str = "running";
-
-/// Tells a running `--watch` that its held deletions are confirmed.
-const CONFIRMATION: &str = "allow-deletes";
 
 /// Most entries of one folder that get a line each if they fail for the same reason.
 const REPEATS_MAX: usize = 10;
@@ -35,8 +32,18 @@ pub(crate) struct Status {
     /// A line for each conflicted copy, and for what this run has left out.
     pub(crate) notes: Vec<String>,
     pub(crate) has_held_deletes: bool,
+    /// Whether anything is left out until the user accepts changed patterns.
+    #[serde(default)]
+    pub(crate) has_changed_patterns: bool,
     /// Why a later run has stopped.
     pub(crate) error: Option<String>,
+}
+
+/// What the user tells a running `--watch`, by a file in `.roost`.
+#[derive(Clone, Copy)]
+pub(crate) enum Confirmation {
+    Deletes,
+    Patterns,
 }
 
 /// The files by which other processes learn of the runs in a folder.
@@ -44,19 +51,22 @@ pub(crate) struct StatusFiles(PathBuf);
 
 impl Status {
     pub(crate) fn of(summary: &Summary) -> Self {
-        let conflicts = summary.conflicts.iter().map(|it| {
-            let has_patterns = it.rsplit('/').next().is_some_and(is_patterns);
-            let hint = ": its patterns hold until it is deleted; copy those that you need first";
-            format!("conflict: {it}{}", if has_patterns { hint } else { "" })
-        });
+        let conflicts = summary.conflicts.iter().map(|it| format!("conflict: {it}"));
         let skipped = summary.skipped.iter().map(|(it, why)| format!("skipped: {it}: {why}"));
         let failed = failures(&summary.failed);
         Self {
             ended_at: Some(world::now()),
             notes: conflicts.chain(skipped).chain(failed).collect(),
             has_held_deletes: summary.has_held_deletes,
+            has_changed_patterns: summary.has_changed_patterns(),
             error: None,
         }
+    }
+}
+
+impl Summary {
+    pub(crate) fn has_changed_patterns(&self) -> bool {
+        self.skipped.values().chain(self.failed.values()).any(|it| it.ends_with(ADVICE))
     }
 }
 
@@ -116,19 +126,25 @@ impl StatusFiles {
         notes
     }
 
-    /// Confirms the deletions that a running process holds.
-    pub(crate) fn confirm(&self) -> Result<(), SyncError> {
-        let path = self.0.join(CONFIRMATION);
+    pub(crate) fn confirm(&self, what: Confirmation) -> Result<(), SyncError> {
+        let path = self.file_of(what);
         fs::write(&path, "").map_err(at(&path))
     }
 
-    pub(crate) fn is_confirmed(&self) -> bool {
-        self.0.join(CONFIRMATION).exists()
+    pub(crate) fn is_confirmed(&self, what: Confirmation) -> bool {
+        self.file_of(what).exists()
     }
 
     /// Uses up a confirmation, and says whether there was one.
-    pub(crate) fn take_confirmation(&self) -> bool {
-        fs::remove_file(self.0.join(CONFIRMATION)).is_ok()
+    pub(crate) fn take_confirmation(&self, what: Confirmation) -> bool {
+        fs::remove_file(self.file_of(what)).is_ok()
+    }
+
+    fn file_of(&self, what: Confirmation) -> PathBuf {
+        self.0.join(match what {
+            Confirmation::Deletes => "allow-deletes",
+            Confirmation::Patterns => "accept-patterns",
+        })
     }
 }
 

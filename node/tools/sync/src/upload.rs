@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use drive::drive::api::{
-    AddDriveLists, BlockHash, COMMITTED_MAX, ChangeCursor, CommitDriveFiles, DrivePath,
+    AddDriveLists, BlockHash, COMMITTED_MAX, ChangeCursor, CommitDriveFiles, DrivePath, EntryId, PinDriveFiles,
     FindMissingBlocks, HASHES_MAX, LIST_HASHES_MAX, NewFile, RevisionId, ShareKey,
 };
 use drive::drive::reconcile::{Attributes, Item, key};
@@ -76,7 +76,7 @@ impl Device {
         scan: &Scan,
     ) -> Result<(), SyncError> {
         let mut uploads = Vec::new();
-        for (path, Attributes { mode, modified_at }) in targets {
+        for (path, Attributes { mode, modified_at }) in self.pin_replaced(targets).await? {
             let Some(folder) = self.folder_of(&path, created) else { continue };
             let (mode, folder) = (self.if_finalized(mode), self.if_finalized(Some(folder)));
             let content = scan.files[&key(&path)].content;
@@ -119,6 +119,36 @@ impl Device {
             }
         }
         Ok(())
+    }
+
+    /// Pins the links and members of the files that others have replaced here, and yields the targets that may be sent.
+    async fn pin_replaced(&mut self, targets: Vec<Target>) -> Result<Vec<Target>, SyncError> {
+        let (mut replaced, mut ready) = (Vec::new(), Vec::new());
+        for target in targets {
+            let key = key(&target.0);
+            let shared = self.state.remote.get(&key).filter(|it| it.is_shared);
+            match shared.and_then(|it| it.id).filter(|_| self.state.base.is_replaced(&key)) {
+                Some(entry) => replaced.push((target, EntryId(entry))),
+                None => ready.push(target),
+            }
+        }
+        for batch in replaced.chunks(COMMITTED_MAX) {
+            for ((target, _), done) in singly_if_refused(batch, |it| self.pin(it)).await {
+                if self.settle(&target.0, done)?.is_some() {
+                    // A member is not told which files have links.
+                    let path = self.state.share.is_none().then(|| target.0.to_string());
+                    self.summary.unshared.extend(path);
+                    ready.push(target.clone());
+                }
+            }
+        }
+        Ok(ready)
+    }
+
+    async fn pin(&self, batch: &[(Target, EntryId)]) -> Result<Vec<()>, SyncError> {
+        let entries = batch.iter().map(|it| it.1).collect();
+        let request = PinDriveFiles { share: self.state.share, entries };
+        self.remote.post_json("pins", &request).await.map(|_| vec![(); batch.len()])
     }
 }
 

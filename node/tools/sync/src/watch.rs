@@ -114,7 +114,7 @@ impl Watch {
                     events.scope.widen();
                 }
                 for path in &paths {
-                    // What is ignored starts no run, but the next one has to remember it.
+                    // What is ignored starts no run, but the next one may have to name it.
                     let ignored = path.as_ref().and_then(|it| ignored_at(it, &current.borrow()));
                     is_wanted |= ignored.is_none();
                     events
@@ -205,7 +205,7 @@ impl Watch {
         // One long transfer says little about the next run.
         self.last_time = self.began.elapsed().min(self.run_time * 2).min(RUN_TIME_MAX);
         if device.scope.is_whole() {
-            self.patterns.send_replace(std::mem::take(&mut device.patterns));
+            self.patterns.send_replace(device.patterns.clone());
             self.run_time = self.last_time;
             self.scans_at = Instant::now() + SCAN_PERIOD_MIN.max(self.run_time * SCAN_PERIOD_RUNS);
         }
@@ -214,7 +214,6 @@ impl Watch {
         let pause =
             if is_waiting { Backoff::new(pace, period).delay(self.retries) } else { period };
         let pause = device.save_gap_left(self.began).map_or(pause, |it| it.max(pace).min(pause));
-        let pause = if device.released.has_waited { pace } else { pause };
         self.retries = if is_waiting { self.retries.saturating_add(1) } else { 0 };
         let (seen, rested_at) = (&self.seen, &mut self.rested_at);
         let local = async {
