@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use actors::accounts::api::UserId;
 use actors::drive::api::{
-    AddLink, DriveError, FindRevision, LinkSecrets, ListDriveRevisions, NoteBlocks, RestoreDriveRevision, Role, ShareKey, BlockHash, CHANGES_MAX, COMMITTED_MAX, ChangeGuarded, CreateDriveFolder, DriveId, FileMode,
-    FindEntry, LabelShares, ListDriveChanges, ReadDriveEntry, ReadableShares, SetDriveAttributes,
-    ShareDriveFolder, call_drive,
+    AddLink, BlockHash, CHANGES_MAX, COMMITTED_MAX, ChangeGuarded, CreateDriveFolder, DriveError,
+    DriveId, FileMode, FindEntry, FindRevision, LabelShares, LinkSecrets, ListDriveChanges,
+    ListDriveRevisions, NoteBlocks, ReadDriveEntry, ReadableShares, RestoreDriveRevision, Role,
+    SetDriveAttributes, ShareDriveFolder, ShareKey, call_drive,
 };
 use entity::operation::Step;
 use entity::{Caller, Id, Operating, Release};
@@ -220,7 +221,8 @@ fn link(world: &mut World, path: &str, secret: u128) -> ShareKey {
 
 /// The size of the file that Ben gets through a link or as a member.
 fn shown(world: &mut World, key: ShareKey) -> Option<u64> {
-    let find = FindRevision { share: Some(key), path: "/".parse().expect("a path"), revision: None };
+    let find =
+        FindRevision { share: Some(key), path: "/".parse().expect("a path"), revision: None };
     world.operate(&Caller::Account(BEN.0.0), |cx| cx.ask(&ANN, &find)).ok()?.file.map(|it| it.size)
 }
 
@@ -318,7 +320,8 @@ fn a_pin_outlasts_its_revision_and_ends_with_a_confirmation_of_the_current_one()
     let blocks = json!({ "content": old["file"]["content"] });
     request(world, "GET blocks", &blocks).unwrap();
     let revision = from_value(old["file"]["revision"].clone()).unwrap();
-    let restore = RestoreDriveRevision { share: Some(keys[1]), path: "/".parse().unwrap(), revision };
+    let restore =
+        RestoreDriveRevision { share: Some(keys[1]), path: "/".parse().unwrap(), revision };
     assert_eq!(world.call_as(&Caller::Account(BEN.0.0), &ANN, &restore), Err(DriveError::Role));
 
     let line = format!("DELETE pins/{}", BEN.0);

@@ -1,4 +1,5 @@
 // The frame around pages, and which page an address shows.
+import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { hasEnded } from './account';
@@ -63,7 +64,14 @@ const Chat = later(async () => (await import('./chat/Chat')).Chat, <Ghosts />);
 
 const SearchPage = later(async () => (await import('./search/Page')).SearchPage, <Ghosts />);
 
-const drive = () => import('./drive/pages');
+/** Uploads go on while other pages are open. */
+const isDriveLoaded = signal(false);
+const drive = async () => {
+  const pages = await import('./drive/pages');
+  isDriveLoaded.value = true;
+  return pages;
+};
+const DriveActivity = later(async () => (await drive()).Activity);
 const Drive = later(async () => (await drive()).Drive, <Ghosts />);
 const DriveLink = later(async () => (await drive()).LinkPage, <Ghosts />);
 const Shared = later(async () => (await drive()).Shared, <Ghosts />);
@@ -195,6 +203,7 @@ export const App = () => {
       </main>
       <Side />
       {me.value && <Composing key={`compose ${me.value.user}`} />}
+      {isDriveLoaded.value && place.value.path !== '/drive' && <DriveActivity isAway />}
       <Sent />
       <Reporting />
     </div>

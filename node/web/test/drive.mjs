@@ -330,6 +330,49 @@ await step('one file is shared, and its editor opens it from the notification an
   await Promise.all([seeText(lark, 'rain'), seeText(wren, 'rain')]);
 });
 
+await step('the member of a replaced file gets the new one once the owner confirms it', async () => {
+  const { entry, file } = await request(wren, 'GET', '/drive/entry?path=/Trip/notes.txt');
+  await request(wren, 'POST', '/drive/pins', { entries: [entry] });
+  const address = `/v1/drive/content?path=/Trip/notes.txt&base=${file.revision}`;
+  await wren.evaluate((it) => fetch(it, { method: 'PUT', body: 'snow' }), address);
+  await wren.goto(`${base}/notifications`);
+  await wren.getByText('A shared file was replaced').click();
+  await Promise.all([seeText(wren, 'snow'), lark.reload()]);
+  await seeText(lark, 'rain');
+  await wren.getByRole('button', { name: /^Share the new one/ }).click();
+  await wren.locator('.drive-pins').waitFor({ state: 'detached' });
+  await lark.reload();
+  await seeText(lark, 'snow');
+});
+
+await step('rows and the dialog name the folder through which an entry is shared', async () => {
+  await request(wren, 'POST', '/drive/links', { path: '/Trip' });
+  await goUp(wren, 'Trip');
+  await row('heron.jpg')
+    .getByRole('img', { name: /Shared through .?\/Trip/ })
+    .waitFor();
+  await act('heron.jpg', 'Share');
+  await see(dialog, 'section:has(h3 a) .drive-row', '/drive/link#');
+  await confirm('Close');
+});
+
+await step('other pages show an upload that has failed or needs an answer', async () => {
+  const held = [];
+  await wren.route(/drive\/entry\?path=%2FTrip%2F/, (it) => held.push(it));
+  await choose(wren, 'Upload', [text('heron.jpg', 'taken'), text('refused', 'no')]);
+  await until(() => held.length === 2);
+  await wren.click('.rail [href="/notifications"]');
+  const refusal = { status: 403, contentType: 'application/problem+json', json: { code: 'drive_role' } };
+  for (const it of held) await (it.request().url().includes('refused') ? it.fulfill(refusal) : it.continue());
+  await wren.unrouteAll();
+  await see(wren, '.drive-activity', 'refused');
+  await press(wren, 'Decide');
+  await confirm('Skip');
+  assert.ok(await wren.evaluate(() => !dispatchEvent(new Event('beforeunload', { cancelable: true }))));
+  await press(wren.locator('.drive-activity'), 'Close');
+  await wren.goto(`${base}/drive?path=/Trip`);
+});
+
 await step('no upload arrives in another folder that has taken the name of its own', async () => {
   await goUp(wren, 'Trip');
   await open(wren, 'Maps');

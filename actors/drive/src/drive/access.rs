@@ -77,7 +77,7 @@ impl Scope {
                     .zip(account)
                     .and_then(|(key, user)| cx.get::<Members>(&(key.entry, user.0)));
                 let member = member.ok_or(DriveError::ShareUnknown)?;
-(member.role, member.since, account.map(|it| it.0))
+                (member.role, member.since, account.map(|it| it.0))
             }
         };
         let (mut root, base) = match share {

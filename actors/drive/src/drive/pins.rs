@@ -5,9 +5,7 @@
 
 use base::accounts::api::UserId;
 use base::released::RELEASE_5;
-use entity::{
-    Answer, Handle, Id, Operating, Operation, ProblemClass, Refusal, Stop, Table, data,
-};
+use entity::{Answer, Handle, Id, Operating, Operation, ProblemClass, Refusal, Stop, Table, data};
 use social::notifications::api::{InboxId, Notice, Notify};
 
 use crate::drive::access::Scope;

@@ -6,8 +6,8 @@ use entity::{Answer, Handle, Id, Never, Offset, Table, Time, Upgrade, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    BlockHash, ChangeLog, DriveEntry, DriveError, DriveId, DrivePath, EntryId, FileMode, HISTORY_KEPT,
-    REVISIONS_KEPT, REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
+    BlockHash, ChangeLog, DriveEntry, DriveError, DriveId, DrivePath, EntryId, FileMode,
+    HISTORY_KEPT, REVISIONS_KEPT, REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::refer;
 use crate::drive::locks::Reach;
@@ -171,7 +171,8 @@ impl Drive {
     /// Removes what the rule does not keep, and says whether earlier revisions are left.
     fn thin(&mut self, entry: EntryId, cx: &mut Cx<'_>) -> bool {
         let all = rows_of::<Revisions>(entry, REVISIONS_MAX + 1, cx);
-        let expired = expired(&all.iter().map(|it| it.1.file.stored_at).collect::<Vec<_>>(), cx.now());
+        let expired =
+            expired(&all.iter().map(|it| it.1.file.stored_at).collect::<Vec<_>>(), cx.now());
         for at in &expired {
             cx.remove::<Revisions>(&(entry, all[*at].0));
             self.release(all[*at].1.file.content, cx);

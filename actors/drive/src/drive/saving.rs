@@ -41,7 +41,9 @@ pub(super) fn reclaim_name(
     let Some(backup) = backups.find(|it| former_name(it, cx) == Some(name)) else { return Ok(()) };
     let mut old = backup.clone();
     name.clone_into(&mut old.entry.name);
-    if !is_replaceable(&old, cx) || source.is_some_and(|it| it.id == old.id || !continues(&it, &old, cx)) {
+    if !is_replaceable(&old, cx)
+        || source.is_some_and(|it| it.id == old.id || !continues(&it, &old, cx))
+    {
         return Ok(());
     }
 

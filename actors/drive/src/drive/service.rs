@@ -10,12 +10,12 @@ use files::objects::api::BlobsHeld;
 
 use crate::drive::api::{
     AddDriveLists, CheckDriveHistory, CloseDrive, CommitDriveFiles, Committed, CreateDriveFolder,
-    DeleteDriveEntry, DeleteDriveLink, DeleteDrivePin, ListDrivePins, PinDriveFiles, DriveEntries, DriveEntry, DriveError, DriveHistory, DriveId,
-    DriveRevisions, Drives, EmptyDriveTrash, FindMissingBlocks, ListContentBlocks,
-    ListDriveEntries, ListDriveLinks, ListDriveMembers, ListDriveRevisions, ListDriveTrash,
-    MoveDriveEntry, NoteBlocks, PurgeDriveTrash, ReadDriveEntry, RestoreDriveRevision,
-    RestoreDriveTrash, SetDriveAttributes, ShareDriveFolder, UnshareDriveFolder, call_drive,
-    open_drive,
+    DeleteDriveEntry, DeleteDriveLink, DeleteDrivePin, DriveEntries, DriveEntry, DriveError,
+    DriveHistory, DriveId, DriveRevisions, Drives, EmptyDriveTrash, FindMissingBlocks,
+    ListContentBlocks, ListDriveEntries, ListDriveLinks, ListDriveMembers, ListDrivePins,
+    ListDriveRevisions, ListDriveTrash, MoveDriveEntry, NoteBlocks, PinDriveFiles, PurgeDriveTrash,
+    ReadDriveEntry, RestoreDriveRevision, RestoreDriveTrash, SetDriveAttributes, ShareDriveFolder,
+    UnshareDriveFolder, call_drive, open_drive,
 };
 use crate::drive::changes::DriveChannel;
 use crate::drive::links::{CreateDriveLink, UnlockDriveLink};

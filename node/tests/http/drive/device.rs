@@ -133,10 +133,7 @@ async fn the_trash_brings_files_back_and_replaces_nothing() {
     laptop.prints("roost sync files --restore a --run 1 --json", r#"{"restored":["/a "#).await;
     laptop.prints("cat files/a?* files/a", "first\nthird").await;
     assert_eq!(trash(&laptop).await, "2/a");
-    let run = laptop
-        .shell("roost sync files --ignore x --json 2>/dev/null")
-        .await
-        .unwrap();
+    let run = laptop.shell("roost sync files --ignore x --json 2>/dev/null").await.unwrap();
     let run: serde_json::Value = serde_json::from_str(&run).unwrap();
     assert!(run["uploaded"] == 2 && run["skipped"]["/d"].is_string(), "{run}");
 

@@ -205,7 +205,8 @@ async fn a_link_shows_a_write_into_its_file_but_no_other_file() {
         ("cd ../../c; sed -i s/$/!/ p", Some("public")),
     ];
     home.does("for it in $(seq 0 7); do mkdir a/$it; echo public >a/$it/p; echo secret >a/$it/s; done; run a").await;
-    ann.does("PUT /v1/drive/members", json!({ "path": "/7", "user": bob.id, "role": "editor" })).await;
+    ann.does("PUT /v1/drive/members", json!({ "path": "/7", "user": bob.id, "role": "editor" }))
+        .await;
     bob.finds("/v1/drive/shares", "/shares/0/name", json!("7")).await;
     home.write("bob", &bob.token);
     home.does("mkdir c; run 'c --token-file bob --share 7'").await;

@@ -79,7 +79,8 @@ async fn rclone_synchronizes_and_checks() {
     rclone(&["moveto", ":webdav:old/day/b.txt", ":webdav:old/day/B.txt"]).await;
     assert_eq!(ann.get("/v1/drive/entry?path=/old/day/b.txt").await["name"], "B.txt");
     for [from, to] in [["B.txt", "é"], ["é", "e\u{301}"], ["e\u{301}", "é"]] {
-        rclone(&["moveto", &format!(":webdav:old/day/{from}"), &format!(":webdav:old/day/{to}")]).await;
+        rclone(&["moveto", &format!(":webdav:old/day/{from}"), &format!(":webdav:old/day/{to}")])
+            .await;
         assert_eq!(ann.get("/v1/drive/entry?path=/old/day/%C3%A9").await["name"], to);
     }
 }

@@ -195,9 +195,12 @@ impl SyncFolder {
             device.scope = watch.begin();
             match self.run_once(&mut device, &files, &mut said).await {
                 Ok(summary) => {
-                    (is_holding, is_retaining) = (summary.has_held_deletes, summary.has_changed_patterns());
+                    (is_holding, is_retaining) =
+                        (summary.has_held_deletes, summary.has_changed_patterns());
                     let confirmed = async {
-                        while !files.is_confirmed(Confirmation::Deletes) && !files.is_confirmed(Confirmation::Patterns) {
+                        while !files.is_confirmed(Confirmation::Deletes)
+                            && !files.is_confirmed(Confirmation::Patterns)
+                        {
                             sleep(CONFIRMATION_POLL).await;
                         }
                     };

@@ -201,7 +201,8 @@ pub(crate) fn filling_folders<'a>(actions: &'a [Action], scan: &Scan) -> Vec<&'a
     let is_recent = |at: Duration| at + FILLING_PAUSE > scan.began && at < scan.began + FILLING_MAX;
     let is_filling = |path: &&DrivePath| {
         let (own, below) = (key(path), format!("{path}/"));
-        let mut failed = scan.failed.range(below.clone()..).take_while(|it| it.0.starts_with(&below));
+        let mut failed =
+            scan.failed.range(below.clone()..).take_while(|it| it.0.starts_with(&below));
         scan.tree.get(&own).is_some_and(|it| created(it).abs_diff(scan.began) < FILLING_MAX)
             && (scan.tree.range(subtree(&own)).any(|it| is_recent(created(it.1)))
                 || scan.files.range(subtree(&own)).any(|it| is_recent(it.1.stamp.changed_at()))

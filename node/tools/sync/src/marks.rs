@@ -87,7 +87,9 @@ mod tests {
         let scan_after = |line: &str| {
             let status = Command::new("sh").args(["-ec", line]).current_dir(&root).status();
             assert!(status.unwrap().success());
-            let mut scan = Scan::of(Scope::default(), &root, Patterns::accepting(), &State::default()).unwrap();
+            let mut scan =
+                Scan::of(Scope::default(), &root, Patterns::accepting(), &State::default())
+                    .unwrap();
             let folder = scan.tree.get_mut("\0d").unwrap();
             (folder.id, folder.is_id_reused, scan.has_reused_ids) = (Some(Id(7)), true, true);
             scan

@@ -35,8 +35,18 @@ pub(crate) const LITTER: [&str; 4] = [".DS_Store", "._*", "Thumbs.db", "desktop.
 pub(crate) const GIT: &str = ".git";
 
 /// What editors append to the name of a file for its backup, swap or temporary file. Vim's `.sw?` is not listed.
-const BACKUP_ENDINGS: [&str; 10] =
-    ["~", "#", ".bak", ".kate-swp", ".old", ".orig", ".save", ".tmp", "___jb_old___", "___jb_tmp___"];
+const BACKUP_ENDINGS: [&str; 10] = [
+    "~",
+    "#",
+    ".bak",
+    ".kate-swp",
+    ".old",
+    ".orig",
+    ".save",
+    ".tmp",
+    "___jb_old___",
+    "___jb_tmp___",
+];
 
 /// The end of each note about something that waits for the user to accept changed patterns.
 pub(crate) const ADVICE: &str = "to go by the present patterns, run it with --accept-patterns";
@@ -280,7 +290,9 @@ impl Verdict<'_> {
     /// What the user is told about a path that no present pattern ignores.
     pub(crate) fn note(self) -> Option<String> {
         let Self::Retained(pattern) = self else { return None };
-        Some(format!("the pattern {pattern} ignored it before a .roostignore changed or a folder moved; {ADVICE}"))
+        Some(format!(
+            "the pattern {pattern} ignored it before a .roostignore changed or a folder moved; {ADVICE}"
+        ))
     }
 }
 
@@ -307,7 +319,8 @@ fn only_adds_patterns(old: &[String], new: &[String]) -> bool {
 
 fn check_changes(count: usize) -> Result<(), SyncError> {
     if count > CHANGES_MAX {
-        let why = format!("the patterns or the path of the folder have changed too often; {ADVICE}");
+        let why =
+            format!("the patterns or the path of the folder have changed too often; {ADVICE}");
         return Err(SyncError::Setup(why));
     }
     Ok(())

@@ -246,7 +246,8 @@ impl Scan {
             verdict = Verdict::Ignored(GIT);
         }
         let why = "a git repository, which two devices would damage; use git push and git pull";
-        let note = verdict.note().or_else(|| (verdict == Verdict::Ignored(GIT)).then(|| why.to_owned()));
+        let note =
+            verdict.note().or_else(|| (verdict == Verdict::Ignored(GIT)).then(|| why.to_owned()));
         self.skipped.extend(note.map(|it| (path.to_string(), it)));
         verdict.is_ignored()
     }

@@ -55,7 +55,10 @@ impl Device {
         self.store.check()?;
         self.is_dirty |= scan.has_read;
         self.state.hashed.extend(scan.files.values().map(|it| (it.stamp.inode, it.clone())));
-        if scan.patterns.is_changed || !scan.mounts.is_subset(&self.state.remembered.mounts) || self.is_known_outside(&scan) {
+        if scan.patterns.is_changed
+            || !scan.mounts.is_subset(&self.state.remembered.mounts)
+            || self.is_known_outside(&scan)
+        {
             return Ok(None);
         }
 
@@ -129,7 +132,7 @@ impl Device {
         for path in summary.failed.keys() {
             unsettled.add(&key_of(path));
         }
-        if summary.has_held_deletes        {
+        if summary.has_held_deletes {
             unsettled.widen();
         }
         outside.unsettled = unsettled;

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use drive::drive::api::{
-    AddDriveLists, BlockHash, COMMITTED_MAX, ChangeCursor, CommitDriveFiles, DrivePath, EntryId, PinDriveFiles,
-    FindMissingBlocks, HASHES_MAX, LIST_HASHES_MAX, NewFile, RevisionId, ShareKey,
+    AddDriveLists, BlockHash, COMMITTED_MAX, ChangeCursor, CommitDriveFiles, DrivePath, EntryId,
+    FindMissingBlocks, HASHES_MAX, LIST_HASHES_MAX, NewFile, PinDriveFiles, RevisionId, ShareKey,
 };
 use drive::drive::reconcile::{Attributes, Item, key};
 use entity::Id;

@@ -3,15 +3,20 @@ import { type Batch, batches, dismiss } from './batches';
 import { texts } from './texts';
 import { Uploads } from './Uploads';
 
-/** The progress and the outcome of uploads, moves and deletions, at the bottom of the window. */
-export const Activity = () => (
-  <div class="drive-activity">
+/**
+ * The progress and the outcome of uploads, moves and deletions, at the bottom of the window.
+ * `isAway`: on other pages, which show only what has failed or needs an answer.
+ */
+export const Activity = ({ isAway = false }) => (
+  <div class={`drive-activity ${isAway ? 'is-away' : ''}`}>
     <div aria-live="polite">
-      {batches.value.map((it) => (
-        <Outcome key={it.id} {...it} />
-      ))}
+      {batches.value
+        .filter((it) => !isAway || it.failures.length)
+        .map((it) => (
+          <Outcome key={it.id} {...it} />
+        ))}
     </div>
-    <Uploads />
+    <Uploads isAway={isAway} />
   </div>
 );
 

@@ -20,6 +20,8 @@ const RESUMED_MAX = 2_000;
 type Props = {
   at: Location;
   role: Role;
+  /** The nearest shared folder above the entries, in one's own drive. */
+  through: string | undefined;
   entries: readonly Entry[];
   selection: Selection;
   addressOf: (path: string) => string;
@@ -48,7 +50,7 @@ export const Entries = (props: Props) => {
     return () => watcher.disconnect();
   }, [entries, drawn.value]);
   // Rows whose properties stay the same are not rendered again.
-  const folder = useMemo(() => props, [role]);
+  const folder = useMemo(() => props, [role, props.through]);
   return (
     <table class={`drive-entries ${isGrid.value ? 'is-grid' : 'is-list'}`} aria-label={texts.value.entries}>
       <Head entries={entries} selection={selection} />
@@ -131,10 +133,11 @@ const Head = ({ entries, selection }: Pick<Props, 'entries' | 'selection'>) => {
 };
 
 const EntryRow = ({ entry, folder }: { entry: Entry; folder: Omit<Props, 'entries'> }) => {
-  const { at, role, selection, addressOf, onAction } = folder;
+  const { at, role, through, selection, addressOf, onAction } = folder;
   const isSelected = useComputed(() => selection.has(entry)).value;
   const isAmongMany = useComputed(() => selection.targetsOf(entry).length > 1).value;
   const [said, name, modified] = [texts.value, isolated(entry.name), modifiedAt(entry)];
+  const sharing = entry.is_shared ? said.isShared : through && said.through(isolated(through));
   // By the path of the event: the item of a menu may have left the page when its click arrives here.
   const isIn = (event: Event, selector: string) =>
     event.composedPath().some((it) => it instanceof Element && it.matches(selector));
@@ -169,8 +172,8 @@ const EntryRow = ({ entry, folder }: { entry: Entry; folder: Omit<Props, 'entrie
           <Thumbnail key={entry.file?.revision} entry={entry} at={at} />
           <bdi>{entry.name}</bdi>
         </a>
-        {entry.is_shared && (
-          <span role="img" aria-label={said.isShared} title={said.isShared}>
+        {sharing && (
+          <span role="img" aria-label={sharing} title={sharing}>
             <Icon name="people" />
           </span>
         )}

@@ -7,6 +7,7 @@ import { useWork } from '../parts/work';
 import { handleOf } from '../people';
 import { ChooseButton } from '../pictures/ChooseButton';
 import { dateAndTime, size } from '../texts';
+import { Pins } from './access';
 import { useOwnChanges } from './changes';
 import { visited } from './listing';
 import { Preview } from './Preview';
@@ -67,6 +68,7 @@ export const FileView = (props: Props) => {
         </p>
         <Neighbours {...props} />
       </div>
+      {role === 'owner' && entry.is_shared && !isSharing.value && <Pins entry={entry} />}
       <div class="drive-preview">
         <Preview key={revision} entry={entry} at={at} />
       </div>

@@ -11,6 +11,7 @@ import { Toast } from '../parts/Toast';
 import { useAttempts } from '../parts/work';
 import { ChooseButton } from '../pictures/ChooseButton';
 import { language, size } from '../texts';
+import { sharedAt } from './access';
 import { type Action, download, isAllowed, itemsFor } from './actions';
 import type { Props } from './Browser';
 import { useOwnChanges, useSharedChanges } from './changes';
@@ -49,7 +50,9 @@ export const Folder = ({ at, addressOf }: Props) => {
     [],
   );
   const [listing, error, said, open] = [list.pages.value?.[0], list.error.value, texts.value, opened.value];
-  useOwnChanges(list.reload, !at.share);
+  const above = usePages(async () => ({ folders: at.share ? [] : await sharedAt(at.path), next: null }));
+  const through = above.pages.value?.[0]?.folders.at(-1)?.path;
+  useOwnChanges(() => Promise.all([list.reload(), above.reload()]), !at.share);
   useSharedChanges(at.share, listing?.changes, list.reload);
   visited.entries = all.value;
 
@@ -86,7 +89,7 @@ export const Folder = ({ at, addressOf }: Props) => {
       {problem}
       <Toast error={downloads.error.value} />
       {all.value.length ? (
-        <Entries {...{ at, role, selection, addressOf, onAction }} entries={all.value} />
+        <Entries {...{ at, role, through, selection, addressOf, onAction }} entries={all.value} />
       ) : (
         <Empty title={said.emptyFolder}>{mayEdit(role) && <p>{said.dropHint}</p>}</Empty>
       )}

@@ -6,8 +6,8 @@ import { Dialog } from '../parts/Dialog';
 import { HANDLE_PATTERN, handleIn } from '../parts/fields';
 import { Problem } from '../parts/Problem';
 import { useAttempts } from '../parts/work';
-import { personOf } from '../people';
-import { texts as common, dateAndTime } from '../texts';
+import { texts as common } from '../texts';
+import { Inherited, nameOfUser, noteOfLink, Pins } from './access';
 import type { DialogProps } from './dialogs';
 import { Form, IconButton, List, Row } from './parts';
 import { type Entry, linkAddress, type Role, type Schemas } from './rules';
@@ -20,6 +20,8 @@ const DAY_MS = 86_400_000;
 export const ShareDialog = ({ entries, onClose }: Omit<DialogProps, 'at'>) => (
   <Dialog title={texts.value.shareOf(nameOfAll(entries))} onClose={onClose}>
     <div class="drive-sharing">
+      {entries[0]!.file && entries[0]!.is_shared && <Pins entry={entries[0]!} />}
+      <Inherited path={entries[0]!.path} />
       <Members {...entries[0]!} />
       <Links path={entries[0]!.path} />
       <button type="button" class="button" onClick={onClose}>
@@ -40,11 +42,11 @@ const Links = ({ path }: { path: string }) => {
   };
   const remove = (share: string) =>
     attempt(() => call('delete', '/v2/drive/links/{share}', { path: { share } }).then(list.reload));
-  const row = ({ share, has_password, expires_at }: Schemas['DriveLink']) => {
+  const row = (link: Schemas['DriveLink']) => {
+    const { share, has_password } = link;
     const address = location.origin + linkAddress(share);
-    const note = [has_password && said.hasPassword, expires_at ? said.until(dateAndTime(expires_at)) : said.noExpiry];
     return (
-      <Row key={share} icon={has_password ? 'locked' : 'link'} name={address} note={note.filter(Boolean).join(' · ')}>
+      <Row key={share} icon={has_password ? 'locked' : 'link'} name={address} note={noteOfLink(link)}>
         <CopyButton text={address} name={common.value.copyAddress} />
         <IconButton icon="delete" name={common.value.deleteLink} onClick={() => remove(share)} />
       </Row>
@@ -96,9 +98,9 @@ const Members = ({ path, file }: Entry) => {
     </option>
   ));
   const row = ({ user, role }: Schemas['DriveMember']) => {
-    const { handle = '…', display_name } = personOf(user) ?? {};
+    const { name, handle } = nameOfUser(user);
     return (
-      <Row key={user} icon="user" name={display_name || handle} note={`@${handle}`}>
+      <Row key={user} icon="user" name={name} note={`@${handle}`}>
         <span class="select">
           <select
             aria-label={said.roleOf(handle)}

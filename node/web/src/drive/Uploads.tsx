@@ -1,3 +1,4 @@
+import { useSignal } from '@preact/signals';
 import { useRef } from 'preact/hooks';
 import { Dialog } from '../parts/Dialog';
 import { texts as common, dateAndTime, explain, size } from '../texts';
@@ -7,20 +8,33 @@ import { texts } from './texts';
 import { clear, counts, type Decision, decide, notices, retry, running, type Upload, undecided } from './queue';
 
 /** Progress of the uploads, with each failure and conflict. */
-export const Uploads = () => {
+export const Uploads = ({ isAway }: { isAway: boolean }) => {
   const { stored, total } = counts.value;
   const said = texts.value;
   const [asked] = undecided.value;
-  if (!total) return null;
+  // On other pages the question does not open by itself: it would take the keys from what the user is typing.
+  const opened = useSignal<Upload | null>(null);
+  const open = () => {
+    opened.value = asked ?? null;
+  };
+  if (!total || (isAway && !asked && !notices.value.length)) return null;
   return (
     <section aria-label={said.uploads}>
       <div class="drive-bar">
         <p role="status">{said.uploaded(stored, total)}</p>
         <button type="button" class="button" onClick={clear}>
-          {running.value.length ? common.value.cancel : common.value.close}
+          {running.value.length || asked ? common.value.cancel : common.value.close}
         </button>
       </div>
       <ul aria-live="polite">
+        {asked && isAway && (
+          <li>
+            <p>{said.exists(isolated(namesOf(asked.path).join('/')))}</p>
+            <button type="button" class="button" onClick={open}>
+              {said.decide}
+            </button>
+          </li>
+        )}
         {notices.value.map((it) => (
           <li key={it.upload.id}>
             <div>
@@ -43,7 +57,7 @@ export const Uploads = () => {
           </li>
         ))}
       </ul>
-      {asked && <ReplaceDialog key={asked.id} upload={asked} />}
+      {asked && (!isAway || opened.value === asked) && <ReplaceDialog key={asked.id} upload={asked} />}
     </section>
   );
 };

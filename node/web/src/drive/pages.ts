@@ -1,5 +1,6 @@
 import '../style/drive.css';
 
+export { Activity } from './Activity';
 export { Devices } from './Devices';
 export { Drive } from './Drive';
 export { LinkPage } from './LinkPage';

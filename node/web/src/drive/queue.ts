@@ -92,7 +92,8 @@ export function clear() {
 // No file goes into the drive of the next account.
 computed(() => me.value?.user).subscribe(clear);
 addEventListener('beforeunload', (event) => {
-  if (running.value.length || undecided.value.length) event.preventDefault();
+  const hasFailed = notices.value.some((it) => !it.copy);
+  if (running.value.length || undecided.value.length || hasFailed) event.preventDefault();
 });
 
 function startNext() {

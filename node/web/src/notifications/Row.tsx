@@ -20,6 +20,7 @@ const ICONS: Record<string, IconName> = {
   chat_message: 'chat',
   chat_mention: 'mention',
   chat_invitation: 'people',
+  drive_pin: 'drive',
   drive_share: 'drive',
   announcement: 'announcement',
   poll_ended: 'done',

@@ -121,9 +121,12 @@ impl Base {
 
     /// The path of each agreed folder, by its local id.
     pub fn folders(&self) -> BTreeMap<Id, DrivePath> {
-        let (mut paths, mut by_id) = (BTreeMap::from([("", DrivePath::default())]), BTreeMap::new());
+        let (mut paths, mut by_id) =
+            (BTreeMap::from([("", DrivePath::default())]), BTreeMap::new());
         for (key, agreed) in self.items.iter().filter(|it| it.1.content.is_none()) {
-            let Some(path) = paths.get(split(key).0).map(|it| it.child(&agreed.name)) else { continue };
+            let Some(path) = paths.get(split(key).0).map(|it| it.child(&agreed.name)) else {
+                continue;
+            };
             by_id.extend(agreed.ids[Side::Local].map(|it| (it, path.clone())));
             paths.insert(key, path);
         }

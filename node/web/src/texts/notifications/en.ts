@@ -40,6 +40,7 @@ export const en = {
   /** What has no actor. */
   titles: {
     announcement: 'Announcement',
+    drive_pin: 'A shared file was replaced: confirm who gets it',
     poll_ended: 'Your poll has ended',
     report: 'A report is waiting for review',
     video_ready: 'Your video is ready',
@@ -85,6 +86,7 @@ export const en = {
     chat_message: 'Unread messages',
     chat_mention: 'Mentions in chat',
     chat_invitation: 'Invitations to chat',
+    drive_pin: 'Shared files that were replaced',
     drive_share: 'Shared files and folders',
     announcement: 'Announcements',
     poll_ended: 'Polls that have ended',

@@ -37,6 +37,7 @@ export const ko: Texts = {
   didOther: '의 새 소식이 있어요',
   titles: {
     announcement: '공지',
+    drive_pin: '공유한 파일이 바뀌었어요. 누구에게 보일지 확인하세요',
     poll_ended: '내 투표가 끝났어요',
     report: '검토할 신고가 있어요',
     video_ready: '동영상이 준비되었어요',
@@ -79,6 +80,7 @@ export const ko: Texts = {
     chat_message: '읽지 않은 메시지',
     chat_mention: '채팅 언급',
     chat_invitation: '채팅 초대',
+    drive_pin: '바뀐 공유 파일',
     drive_share: '파일과 폴더 공유',
     announcement: '공지',
     poll_ended: '끝난 투표',
