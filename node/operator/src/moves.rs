@@ -9,7 +9,7 @@ use cluster::meta::api::{Drain, MoveError, PinShard, RemoveNode, SetDrain, SetWe
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::Method::{Delete, Get, Put};
-use entity::{Permission, Problem, ProblemClass, Refusal, Release, data};
+use entity::{Permission, Problem, ProblemClass, Refusal, data};
 use gateway::action::{Action, Nothing, change_meta};
 use gateway::part::Mount;
 use runtime::client::Client;
@@ -18,9 +18,6 @@ use crate::placement::{DISK_FULL, Placement, QUORUM_LOST};
 
 /// A node is not removed while it runs.
 const RUNNING: ProblemClass = ProblemClass { status: 409, code: "node_running" };
-
-/// From this release on, the meta group refuses the completion of a drain that has been ended meanwhile.
-const COMPLETION_SINCE: Release = Release(4);
 
 /// Poll interval for drains that may be complete.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -133,7 +130,7 @@ async fn set_drain(client: &Client, node: NodeId, drain: Option<Drain>) -> Resul
     change_meta(client, &SetDrain { node, drain }, is_done).await
 }
 
-/// Has the leader of the meta group record that a drained node is empty, also if no operator waits for that.
+/// Has the leader of the meta group record that a drained node is empty. The meta group refuses that after an undrain.
 async fn complete_drains(client: Client) {
     let leads = || client.router().all_hosted().get(&META).is_some_and(|it| it.inbox.is_some());
     let mut rosters = client.router().rosters();
@@ -141,9 +138,8 @@ async fn complete_drains(client: Client) {
         client.router().peers().context().sleep(PERIOD).await;
         let roster = Arc::clone(&rosters.borrow_and_update());
         for (&node, _) in roster.drains.iter().filter(|it| !it.1.is_complete) {
-            let is_due = roster.release() >= COMPLETION_SINCE && roster.hosted(node).is_empty();
-            let is_empty =
-                is_due && leads() && Placement::take(&client).await.of_node(node).is_empty;
+            let is_due = roster.hosted(node).is_empty() && leads();
+            let is_empty = is_due && Placement::take(&client).await.is_vacated(node);
             // After a change of the roster, the answers may be about an earlier drain.
             if is_empty && matches!(rosters.has_changed(), Ok(false)) {
                 let complete = SetDrain { node, drain: Some(Drain { is_complete: true }) };
@@ -155,13 +151,14 @@ async fn complete_drains(client: Client) {
     }
 }
 
-/// Begins a drain. A repeat records that it is complete, once it is: the node need not answer for its removal then.
+/// Begins a drain. A repeat writes nothing, so it cannot undo a completion or an undrain that comes meanwhile.
 async fn drain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
     let (node, now) = (find(&client, &name)?, before_change(&client).await?);
     now.check(|it| it.drains.extend([(node, Drain::default())]))?;
-    let was_complete = now.roster.drains.get(&node).is_some_and(|it| it.is_complete);
-    let is_complete = was_complete || now.of_node(node).is_empty;
-    set_drain(&client, node, Some(Drain { is_complete })).await?;
+    // Asking the nodes has given this one the time to learn of an earlier request to another.
+    if !client.router().roster().drains.contains_key(&node) {
+        set_drain(&client, node, Some(Drain::default())).await?;
+    }
     Ok(Placement::take(&client).await.of_node(node))
 }
 
@@ -184,7 +181,6 @@ async fn remove(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePla
             RUNNING.because(format!("The node {name} is empty, and still runs. Stop it first."))
         );
     }
-    set_drain(&client, node, Some(Drain { is_complete: true })).await?;
     change_meta(&client, &RemoveNode { node }, |it| !it.nodes.contains_key(&node)).await?;
     Ok(last)
 }

@@ -247,15 +247,12 @@ impl Placement {
             .map(|it| format!("the repair of blobs on {}", self.name(*it)))
     }
 
-    pub(crate) fn of_node(&self, node: NodeId) -> NodePlacement {
-        let shards = || self.roster.shards();
-        let replicas = shards().filter(|it| self.role(*it, node) != ShardRole::None).count();
-        let mut moves =
-            shards().filter_map(|it| Some((it, self.move_waits_for(it)?))).collect::<Vec<_>>();
-        // Those that only wait for their turn come last.
-        moves.sort_by_key(|(_, what)| what.starts_with("its turn"));
-        let is_draining = self.roster.drains.contains_key(&node);
-        let blobs_wait_for = self.blobs_wait_for(node).filter(|_| is_draining);
+    fn replicas(&self, node: NodeId) -> usize {
+        self.roster.shards().filter(|it| self.role(*it, node) != ShardRole::None).count()
+    }
+
+    /// Whether a node is drained, and neither a group nor a blob needs it.
+    pub(crate) fn is_vacated(&self, node: NodeId) -> bool {
         // Also the groups that shards migrate from and to.
         let does_without =
             |it: &Members| !it.is_changing && it.voters.iter().all(|it| it.node != node.0);
@@ -271,13 +268,27 @@ impl Placement {
                 .members
                 .iter()
                 .all(|(group, it)| it.as_ref().map_or_else(|| is_new(*group), does_without));
+        self.roster.drains.contains_key(&node)
+            && self.replicas(node) == 0
+            && is_confirmed
+            && self.blobs_wait_for(node).is_none()
+    }
+
+    pub(crate) fn of_node(&self, node: NodeId) -> NodePlacement {
+        let moves = self.roster.shards().filter_map(|it| Some((it, self.move_waits_for(it)?)));
+        let mut moves: Vec<_> = moves.collect();
+        // Those that only wait for their turn come last.
+        moves.sort_by_key(|(_, what)| what.starts_with("its turn"));
+        let is_draining = self.roster.drains.contains_key(&node);
+        let blobs_wait_for = self.blobs_wait_for(node).filter(|_| is_draining);
         NodePlacement {
             name: self.name(node),
             weight: self.roster.nodes.get(&node).map_or(0, |it| it.weight),
             is_draining,
-            replicas,
+            replicas: self.replicas(node),
             blobs: self.blobs.get(&node).and_then(|it| Some(it.as_ref()?.copies.count)),
-            is_empty: is_draining && replicas == 0 && is_confirmed && blobs_wait_for.is_none(),
+            // Only the record outlasts a stop of the node: with one copy, no other node knows of its blobs.
+            is_empty: self.roster.is_evacuated(node) && self.is_vacated(node),
             shards_to_move: moves.len(),
             waits_for: moves
                 .first()

@@ -138,8 +138,6 @@ impl OfNode {
         let (answer, is_empty) = waiting.follow(&path, begun, progress).await?;
         let mut text = BEGUN.to_owned();
         if is_empty {
-            // The cluster notes that it is empty, so that it can be removed when it has stopped.
-            waiting.asking.send(Method::PUT, &drain, None).await?;
             text = format!(
                 "{name} is empty. `roost nodes remove {name}` removes it once it is stopped; `roost nodes undrain {name}` keeps it."
             );
