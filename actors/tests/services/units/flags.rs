@@ -37,6 +37,25 @@ mod evaluation {
     }
 
     #[test]
+    fn a_flag_that_is_turned_off_is_never_true() {
+        let cases = [
+            (json!([true, false]), Some("false")),
+            (json!([false, true]), Some("false")),
+            (json!([true]), None),
+            (json!([7, 8]), Some("7")),
+        ];
+        for (values, expected) in cases {
+            let variants = values.as_array().unwrap().iter().zip(["a", "b"]);
+            let variants: Vec<_> = variants.map(|(it, name)| json!({ "name": name, "value": it })).collect();
+            let flag = json!({ "key": "a", "variants": variants, "default_variant": "a", "is_disabled": true });
+            let flag: SetFlag = from_value(flag).unwrap();
+            let found = flag.evaluate(&EvaluationContext::default());
+            let value = found.variant.map(|it| it.value.text());
+            assert_eq!((value, found.reason), (expected, Reason::Disabled), "{values}");
+        }
+    }
+
+    #[test]
     fn targeting_that_cannot_work_is_refused() {
         let mut world = World::new(0);
         for wrong in [

@@ -55,7 +55,7 @@ pub struct SetFlag {
     /// In place of `rules`: an expression in the language of flagd that yields the name of a variant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub targeting: Option<AnyJson>,
-    /// Whether it has its default variant whatever the rules say. With `targeting` it has no value, as in flagd.
+    /// Whether it is turned off: a boolean is false, and another type has its default variant. With `targeting` it has no value, as in flagd.
     #[serde(default)]
     pub is_disabled: bool,
     /// Whether clients without an API key may evaluate it, such as browsers.

@@ -51,10 +51,10 @@ pub enum Reason {
 impl SetFlag {
     /// Chooses the variant. A context without a targeting key is in no share.
     pub fn evaluate(&self, context: &EvaluationContext) -> Evaluation<'_> {
-        let Some(expression) = &self.targeting else { return self.apply_rules(context) };
         if self.is_disabled {
-            return Evaluation { variant: None, reason: Reason::Disabled };
+            return Evaluation { variant: self.disabled_variant(), reason: Reason::Disabled };
         }
+        let Some(expression) = &self.targeting else { return self.apply_rules(context) };
         match targeting::evaluate(&self.key, expression, context) {
             Some(Operand::Object(it)) if it.is_empty() => {
                 self.choose(&self.default_variant, Reason::Static)
@@ -63,6 +63,13 @@ impl SetFlag {
             Some(name) => self.choose(&name.to_text(), Reason::TargetingMatch),
             None => Evaluation { variant: None, reason: Reason::Error },
         }
+    }
+
+    /// The variant while the flag is turned off. Its value is never `true`.
+    fn disabled_variant(&self) -> Option<&FlagVariant> {
+        let default = self.variants.iter().find(|it| it.name == self.default_variant);
+        let off = || self.variants.iter().find(|it| it.value.text() == "false");
+        default.filter(|it| it.value.text() != "true").or_else(off).filter(|_| self.targeting.is_none())
     }
 
     fn apply_rules(&self, context: &EvaluationContext) -> Evaluation<'_> {
@@ -75,7 +82,6 @@ impl SetFlag {
             rule.when.iter().all(|it| it.holds(context)) && percentile.unwrap_or(99) < rule.percent
         });
         let (name, reason) = match rule {
-            _ if self.is_disabled => (&self.default_variant, Reason::Disabled),
             None if self.rules.is_empty() => (&self.default_variant, Reason::Static),
             None => (&self.default_variant, Reason::Default),
             Some(rule) if rule.percent < 100 => (&rule.variant, Reason::Split),

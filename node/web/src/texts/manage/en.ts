@@ -262,6 +262,7 @@ export const en = {
     none: 'There are no flags yet.',
     columns: { name: 'Name', rules: 'Rules', otherwise: 'Default variant' },
     public: 'Public',
+    ownDefault: 'The default of each program',
     share: (variant: string, percent: number) => `${variant} for ${percent} %`,
     create: {
       label: 'New flag',
@@ -276,7 +277,10 @@ export const en = {
         'rules.when.attribute': ['Attribute', 'Such as plan or targetingKey.'],
         'rules.when.one_of': ['Is one of', 'One on each line. 42 is a number, "42" a text.'],
         is_public: ['Public', 'Browsers may read it without an API key.'],
-        is_disabled: ['Turned off', 'The rules are ignored.'],
+        is_disabled: [
+          'Turned off',
+          'It is false for everyone. A text, number or object has its default variant. With JsonLogic, each program uses its own default.',
+        ],
         variants: [
           'Variants',
           'All values have one type: true or false, text, number, or JSON object.',

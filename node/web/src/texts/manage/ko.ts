@@ -259,6 +259,7 @@ export const ko: Texts = {
     none: '아직 플래그가 없어요.',
     columns: { name: '이름', rules: '규칙', otherwise: '기본 변형' },
     public: '공개',
+    ownDefault: '각 프로그램의 기본값',
     share: (variant, percent) => `${percent}%에게 ${variant}`,
     create: {
       label: '새 플래그',
@@ -273,7 +274,10 @@ export const ko: Texts = {
         'rules.when.attribute': ['속성', '예: plan, targetingKey'],
         'rules.when.one_of': ['다음 중 하나', '한 줄에 하나씩. 42는 숫자, "42"는 문자열이에요.'],
         is_public: ['공개', '브라우저가 API 키 없이 읽을 수 있어요.'],
-        is_disabled: ['끄기', '규칙을 적용하지 않아요.'],
+        is_disabled: [
+          '끄기',
+          '모두에게 false가 돼요. 텍스트, 숫자, 객체는 기본 변형이 돼요. JsonLogic을 쓰면 각 프로그램의 기본값이 적용돼요.',
+        ],
         variants: ['변형', '값은 모두 같은 형식이어야 해요: true/false, 문자열, 숫자, JSON 객체.', '변형 추가'],
         'variants.name': ['이름'],
         'variants.value': ['값'],

@@ -43,7 +43,7 @@ export const Flags = () => {
             </>
           ),
           rules: it.targeting ? 'JsonLogic' : it.rules?.map(ruleOf).join('\n') || '–',
-          otherwise: it.default_variant,
+          otherwise: it.is_disabled && it.targeting ? said.ownDefault : it.default_variant,
         })}
         actions={({ key, ...flag }) => (
           <>
