@@ -35,6 +35,7 @@ async fn a_browser_finds_every_route_and_tries_some() {
     assert_eq!(told["byCode"], json!(["CreatePost", "UpdatePost"]));
     assert_eq!(told["isSearchFocused"], true);
     let text = |name: &str| told[name].as_str().unwrap_or_default().to_owned();
+    assert!(text("asGuest").contains("401"), "{told}");
     assert!(text("me").contains(&alice.id), "{told}");
     assert!(text("published").contains("201 Created"), "{told}");
     assert!(text("refused").contains("post_body_size"), "{told}");

@@ -2,7 +2,7 @@
 //
 // node docs.mjs MODULES BROWSER URL HANDLE PASSWORD
 
-import { launch } from './browser.mjs';
+import { enter, launch } from './browser.mjs';
 
 const [, , url, handle, password] = process.argv.slice(2);
 
@@ -16,6 +16,7 @@ page.on(
   'console',
   (message) => message.type() === 'error' && !isRefusal(message.text()) && errors.push(message.text()),
 );
+await enter(page, url, 'login', handle, password);
 await page.goto(`${url}/docs`);
 await page.waitForSelector('.docs-entry');
 
@@ -50,11 +51,6 @@ await page.evaluate(() => document.activeElement.blur());
 await page.keyboard.press('/');
 const isSearchFocused = await page.evaluate(() => document.activeElement.id === 'search');
 
-await page.fill('#who input[name=handle]', handle);
-await page.fill('#who input[name=password]', password);
-await page.click('#who button');
-await page.waitForFunction(() => document.querySelector('#token').value !== '');
-
 // Sends the form of a route, and waits for another answer than the one before.
 const attempt = async (id, body) => {
   if (body) await page.fill(`#${id} textarea[name=body]`, body);
@@ -69,6 +65,13 @@ const attempt = async (id, body) => {
   );
   return page.textContent(`#${id} .answered`);
 };
+// The log-in to the app does not count here.
+const asGuest = await attempt('CreatePost');
+await page.fill('#who input[name=handle]', handle);
+await page.fill('#who input[name=password]', password);
+await page.click('#who button');
+await page.waitForFunction(() => document.querySelector('#token').value !== '');
+
 const curl = await page.textContent('#CreatePost .docs-copy pre');
 const me = await attempt('ReadOwnAccount');
 const user = /"user": "(\w+)"/.exec(me)[1];
@@ -76,6 +79,11 @@ const log = '#channel-feed [role=log]';
 const waitForLog = (text) =>
   page.waitForFunction(([it, wanted]) => document.querySelector(it)?.textContent.includes(wanted), [log, text]);
 await page.fill('#channel-feed input[name=key]', user);
+const token = await page.inputValue('#token');
+await page.fill('#token', '');
+await page.click('#channel-feed .try .button');
+await waitForLog('ended');
+await page.fill('#token', token);
 await page.click('#channel-feed .try .button');
 await waitForLog('following');
 const published = await attempt('CreatePost');
@@ -89,6 +97,7 @@ process.stdout.write(
     nothing,
     byCode,
     isSearchFocused,
+    asGuest,
     curl,
     me,
     published,

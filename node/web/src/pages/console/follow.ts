@@ -10,9 +10,18 @@ export type Heard =
 // A node that died is soon replaced by another: people wait for it.
 const PAUSES = { minReconnectDelay: 200, maxReconnectDelay: 5_000 };
 
+// A WebSocket always carries the cookie of the app, which counts where no token is given. So a guest uses a stream.
+function connection(token: string) {
+  if (token) return new Centrifuge(`${location.origin.replace('http', 'ws')}/connection/websocket`, { token, ...PAUSES });
+  return new Centrifuge([{ transport: 'http_stream', endpoint: `${location.origin}/connection/http_stream` }], {
+    ...PAUSES,
+    emulationEndpoint: `${location.origin}/emulation`,
+    fetch: (address: string, options: RequestInit) => fetch(address, { ...options, credentials: 'omit' }),
+  });
+}
+
 export function follow(channel: string, token: string, hear: (heard: Heard) => void) {
-  const address = `${location.protocol === 'https:' ? 'wss' : 'ws'}://${location.host}/connection/websocket`;
-  const socket = new Centrifuge(address, { token, ...PAUSES });
+  const socket = connection(token);
   const followed = socket.newSubscription(channel);
   let isOver = false;
   const refuse = (code: number, reason: string) => {

@@ -68,9 +68,10 @@ async function shownOf(answer: Response, type: string): Promise<Shown> {
   return { is, address: URL.createObjectURL(blob), size: blob.size };
 }
 
-// Redirects are not followed: where they lead to, other rules hold.
+// Redirects are not followed: where they lead to, other rules hold. The cookie of the app would make it a member's request.
 export async function send({ method, address, headers, body }: Request): Promise<Answer> {
-  const answer = await fetch(address, { method, headers, body: body?.content ?? null, redirect: 'manual' });
+  const options = { method, headers, body: body?.content ?? null };
+  const answer = await fetch(address, { ...options, redirect: 'manual', credentials: 'omit' });
   if (answer.type === 'opaqueredirect')
     return { status: '3xx', isOk: true, type: '', requestId: '', shown: { is: 'redirect' } };
   const type = answer.headers.get('content-type') ?? '';
