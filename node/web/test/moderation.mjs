@@ -49,7 +49,11 @@ await mia.click('a[href="/moderation/invitations"]');
 await mia.click('.moderation-tools button');
 const code = await mia.textContent('.moderation-rows code');
 await shoot(mia, 'invitations');
-await join(ann, `/join#${code}`, { handle: 'ann' });
+// The code outlasts a look at the log-in.
+await ann.goto(`${base}/join#${code}`);
+await ann.click('main .other a[href="/login"]');
+await ann.waitForSelector('main .other a[href="/join"]');
+await join(ann, '/join', { handle: 'ann' });
 await ann.waitForURL((it) => it.pathname !== '/join');
 
 await join(ben, '/join', { handle: 'ben', reason: 'I like birds.' });

@@ -1,4 +1,5 @@
 import { useSignal } from '@preact/signals';
+import { useLayoutEffect } from 'preact/hooks';
 import { join } from '../account';
 import { resumeReading } from '../address';
 import { Perched } from '../parts/Bird';
@@ -14,7 +15,7 @@ import { Rules } from './About';
 import { useSite } from './site';
 import { texts } from './texts';
 
-/** Where this tab keeps the code of an invitation during the visit to a provider. */
+/** Where this tab keeps the code of an invitation until it is used: the visitor may go to other pages or to a provider. */
 const INVITATION = 'invitation';
 
 /** The registration form for the mode of the site, with its rules. The link of an invitation has the code after `#`. */
@@ -23,7 +24,12 @@ export const Join = () => {
   const { isBusy, error, run } = useWork();
   const isPending = useSignal(false);
   const providers = useProviders();
-  const invitation = location.hash.slice(1) || (sessionStorage.getItem(INVITATION) ?? '');
+  const linked = location.hash.slice(1);
+  const invitation = linked || (sessionStorage.getItem(INVITATION) ?? '');
+  const keep = (code: string) => sessionStorage.setItem(INVITATION, code);
+  useLayoutEffect(() => {
+    if (linked) keep(linked);
+  }, [linked]);
   const site = value.value;
   const said = { ...common.value, ...texts.value };
   useTitle(said.join);
@@ -76,6 +82,7 @@ export const Join = () => {
             autocapitalize="none"
             spellcheck={false}
             defaultValue={invitation}
+            onInput={(it) => keep(it.currentTarget.value)}
             required={mode === 'invitation'}
           />
           {mode === 'approval' && <small>{said.invitationOptional}</small>}
@@ -102,14 +109,7 @@ export const Join = () => {
         {mode === 'approval' ? said.apply : said.join}
       </button>
       {(!isLinkPending.value || error.value != null) &&
-        providers.map((it) => (
-          <ProviderButton
-            key={it.name}
-            name={it.name}
-            text={said.joinWith(it.label)}
-            onClick={() => sessionStorage.setItem(INVITATION, invitation)}
-          />
-        ))}
+        providers.map((it) => <ProviderButton key={it.name} name={it.name} text={said.joinWith(it.label)} />)}
       <p class="other">
         {said.hasAccount} <a href="/login">{said.logIn}</a>
       </p>
