@@ -35,6 +35,12 @@ impl Overview {
         &self.known.cluster.name
     }
 
+    /// Copies of the data: the fewest that a shard has or is going to have, and those that the cluster was founded with.
+    pub(crate) fn copies(&self) -> (usize, usize) {
+        let held = self.known.shards().map(|it| self.known.members(it).len());
+        (held.fold(self.known.copies(), usize::min), self.known.cluster.copies.into())
+    }
+
     /// What a node has said.
     pub(crate) fn report(&self, node: u32) -> Option<&NodeReport> {
         self.reports.get(&NodeId(node))?.as_ref()

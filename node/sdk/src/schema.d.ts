@@ -3540,6 +3540,7 @@ export interface Schemas {
     /** The edge cache of the node that says so. */ cache: Schemas['CacheLine'];
     /** What it is called. */ cluster: string;
     /** The upstreams of the node that says so. */ gateway: Schemas['GatewayLine'];
+    /** How many copies of the data there are. */ copies: Schemas['DataCopies'];
     /** All in all. */ health: Schemas['Health'];
     /** FoundationDB as the node that says so sees it, if it is the ledger. */ ledger: Schemas['LedgerLine'] | null;
     /** The node that says so. */ node: number;
@@ -3683,6 +3684,11 @@ export interface Schemas {
   /** A blob whose bytes are not those that were stored. */ DamagedBlob: {
     /** Which one. */ blob: string;
     /** Whose it is. */ owner: string;
+  };
+  /** The number of copies of the data. */ DataCopies: {
+    /** Whether there is only one, or fewer than wanted. */ is_short: boolean;
+    /** The fewest that a shard has, or will have once the drains are over. */ kept: number;
+    /** The setting `copies` of the founding. */ wanted: number;
   };
   /** Visits of a day, in UTC. */ DayVisits: {
     /** Of bots, which count nowhere else. */ bots: number;

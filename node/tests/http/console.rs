@@ -56,8 +56,8 @@ async fn operators_see_every_node_and_shard() {
     let began = Instant::now();
     follow(&mut socket).await;
     let first = published(&mut socket).await;
-    let sentence = "1 of 1 node, all 4 shards led, largest lag 0";
-    assert_eq!(first["health"], json!({ "level": "well", "sentence": sentence }), "{first}");
+    let sentence = "1 of 1 node, all 4 shards led, largest lag 0, only 1 copy of the data";
+    assert_eq!(first["health"], json!({ "level": "degraded", "sentence": sentence }), "{first}");
     let [node] = &**first["nodes"].as_array().expect("a list") else { panic!("{first}") };
     assert_eq!(
         (&node["name"], &node["is_there"], &node["leads"]),

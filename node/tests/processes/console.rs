@@ -80,6 +80,7 @@ fn a_shard_is_moved_and_a_node_drained_with_buttons() {
     let expected = json!({
         "blobs": ["Copies", "0", "Size", "0 B", "Damaged", "0"],
         "pinned": "n2",
+        "question": "The cluster then keeps only 2 copies of the data, and stops while either node is away.",
         "refused": "The node n3 is empty, and still runs. Stop it first.",
         "errors": [],
     });

@@ -30,6 +30,8 @@ await page.fill('dialog input', '50');
 await press('Set weight');
 await shows('.node .facts dd', '50');
 await press('Drain');
+const question = await page.textContent('dialog dialog p');
+await page.click('dialog dialog .danger');
 await shows('dialog [role=status]', 'is empty');
 // While a shard changes its leader, it cannot confirm that the node has left it.
 let refused = '';
@@ -39,6 +41,7 @@ for (let attempt = 0; attempt < 10 && !refused.includes('Stop it'); attempt++) {
 }
 await press('Close');
 await shows('.node header', 'drained');
+await shows('.health.degraded .warnings', 'Only 2 copies of the data');
 
 await browser.close();
-process.stdout.write(`${JSON.stringify({ blobs, pinned: pinned.slice(0, 2), refused, errors })}\n`);
+process.stdout.write(`${JSON.stringify({ blobs, pinned: pinned.slice(0, 2), question, refused, errors })}\n`);

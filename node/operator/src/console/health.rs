@@ -6,7 +6,7 @@ use cluster::slots::META;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::status::{CopyLine, NodeLine, ShardLine};
+use super::status::{CopyLine, DataCopies, NodeLine, ShardLine};
 
 /// A shard that is unserved for this long is not just changing its leader: that takes some milliseconds,
 /// and a poll may happen to see it. Shorter than the poll interval.
@@ -37,12 +37,16 @@ enum Level {
 }
 
 /// How a cluster with these nodes and shards is doing.
-pub(super) fn health(nodes: &[NodeLine], shards: &[ShardLine]) -> Health {
+pub(super) fn health(nodes: &[NodeLine], shards: &[ShardLine], copies: DataCopies) -> Health {
     let (mine, meta): (Vec<_>, Vec<_>) = shards.iter().partition(|it| it.shard != META.0);
     let led = mine.iter().filter(|it| it.is_serving).count();
     let is_meta_led = meta.iter().all(|it| it.is_serving);
     let lag = shards.iter().flat_map(|it| &it.copies).filter_map(|it| it.lag).max();
-    let troubles = troubles(nodes, shards);
+    let mut troubles = troubles(nodes, shards);
+    if copies.is_short {
+        let noun = if copies.kept == 1 { "copy" } else { "copies" };
+        troubles.push(format!("only {} {noun} of the data", copies.kept));
+    }
     let mut said = vec![of_nodes(nodes)];
     said.push(match mine.len() {
         all if all == led => format!("all {} led", several(all, "shard")),
@@ -117,6 +121,17 @@ mod tests {
     type Change = fn(&mut [NodeLine], &mut [ShardLine]);
 
     #[test]
+    fn too_few_copies_are_never_well() {
+        let (nodes, shards) = ([1, 2, 3].map(node), [0, META.0].map(shard));
+        let cases = [((2, 3), "2 copies"), ((1, 3), "1 copy"), ((1, 1), "1 copy"), ((3, 5), "3 copies")];
+        for (copies, words) in cases {
+            let Health { level, sentence } = health(&nodes, &shards, DataCopies::new(copies));
+            assert_eq!(level, Level::Degraded, "{sentence}");
+            assert!(sentence.ends_with(&format!("only {words} of the data")), "{sentence}");
+        }
+    }
+
+    #[test]
     fn a_sentence_says_what_is_wrong() {
         let well = "all 2 shards led, largest lag 0";
         let cases: [(Change, Level, String); 11] = [
@@ -176,11 +191,11 @@ mod tests {
         for (change, level, sentence) in cases {
             let (mut nodes, mut shards) = ([1, 2, 3].map(node), [0, 1, META.0].map(shard));
             change(&mut nodes, &mut shards);
-            assert_eq!(health(&nodes, &shards), Health { level, sentence });
+            assert_eq!(health(&nodes, &shards, DataCopies::new((3, 3))), Health { level, sentence });
         }
         let mut many = [1, 2, 3, 4, 5, 6].map(node);
         many[1..].iter_mut().for_each(|it| it.status.is_there = false);
-        let said = health(&many, &[]).sentence;
+        let said = health(&many, &[], DataCopies::new((3, 3))).sentence;
         assert_eq!(
             said,
             "1 of 6 nodes (n2, n3, n4 and 2 more are away), all 0 shards led, largest lag 0"

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::health::health;
 use super::rates::Rates;
-use super::status::{ClusterStatus, CopyLine, NodeLine, ShardLine, Totals};
+use super::status::{ClusterStatus, CopyLine, DataCopies, NodeLine, ShardLine, Totals};
 use crate::overview::{self, Overview};
 
 /// What the channel is called. It is for operators.
@@ -66,10 +66,12 @@ impl Observer {
         let shards = overview.shards().into_iter().map(|it| self.shard(&overview, it, now));
         let shards: Vec<_> = shards.collect();
         self.rates.forget(now);
+        let copies = DataCopies::new(overview.copies());
         let status = ClusterStatus {
             cluster: overview.cluster().to_owned(),
             node: self.client.router().peers().me().0,
-            health: health(&nodes, &shards),
+            health: health(&nodes, &shards, copies),
+            copies,
             totals: Totals::of(&nodes, &shards),
             parts: self.figures.iter().map(|it| (it.name, (it.read)())).collect(),
             nodes,

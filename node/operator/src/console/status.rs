@@ -21,6 +21,8 @@ pub(crate) struct ClusterStatus {
     pub(super) node: u32,
     /// All in all.
     pub(super) health: Health,
+    /// How many copies of the data there are.
+    pub(super) copies: DataCopies,
     /// Of all nodes and shards.
     pub(super) totals: Totals,
     /// Figures of the parts of the node that says so.
@@ -31,6 +33,17 @@ pub(crate) struct ClusterStatus {
     pub(super) nodes: Vec<NodeLine>,
     /// By their numbers, the meta group last.
     pub(super) shards: Vec<ShardLine>,
+}
+
+/// The number of copies of the data.
+#[derive(Clone, Copy, Debug, JsonSchema, Serialize)]
+pub(super) struct DataCopies {
+    /// The fewest that a shard has, or will have once the drains are over.
+    pub(super) kept: usize,
+    /// The setting `copies` of the founding.
+    pub(super) wanted: usize,
+    /// Whether there is only one, or fewer than wanted.
+    pub(super) is_short: bool,
 }
 
 /// Sums of what is known.
@@ -111,6 +124,12 @@ impl ClusterStatus {
             schema["required"].as_array_mut().expect("it has fields").push(it.name.into());
         }
         schema
+    }
+}
+
+impl DataCopies {
+    pub(super) fn new((kept, wanted): (usize, usize)) -> Self {
+        Self { kept, wanted, is_short: kept < wanted.max(2) }
     }
 }
 
@@ -211,12 +230,13 @@ pub(super) mod tests {
             ShardLine { unserved_ms, activation, commits, copies, ..shard(number) }
         };
         let shards: Vec<_> = (0..=SHARDS_MAX).map(worst).collect();
-        let health = health(&nodes, &shards);
+        let copies = DataCopies::new((1, COPIES_MAX));
+        let health = health(&nodes, &shards, copies);
         let totals = Totals::of(&nodes, &shards);
         let cluster = long(NAME_BYTES_MAX);
         // Room for the figures of parts.
         let parts = [("parts", long(4_096).into())].into();
-        let status = ClusterStatus { cluster, node: 1, health, totals, parts, nodes, shards };
+        let status = ClusterStatus { cluster, node: 1, health, copies, totals, parts, nodes, shards };
         let text = serde_json::to_string(&status).expect("it is plain data");
         assert!(text.len() < 1024 * 1024, "{} bytes", text.len());
     }

@@ -64,6 +64,8 @@ function textOf(it: Warning, names: Map<number, string>) {
       return said.clock(it.node.name, clockOf(it.node));
     case 'copy':
       return said.copy(names.get(it.node) ?? String(it.node), shards, troubleOf(it.why));
+    case 'copies':
+      return said.copies(it.count);
     case 'quarantined':
       return said.quarantined(shards, it.count);
     case 'letters':
@@ -109,7 +111,7 @@ export const Health = ({ status, onLook }: { status: Status; onLook: () => void 
     ...warningsOf(status).map((it) => ({
       ...it,
       text: textOf(it, names),
-      href: 'count' in it ? '/console/dead-letters' : `#${it.at}`,
+      href: it.is === 'quarantined' || it.is === 'letters' ? '/console/dead-letters' : `#${it.at}`,
     })),
     ...concerns.map((it): Line => ({ ...it, key: it.text, level: 'degraded' })),
   ];

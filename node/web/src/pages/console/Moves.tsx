@@ -4,10 +4,12 @@ import type { ComponentChildren } from 'preact';
 import { call } from '../../api/client';
 import { Dialog } from '../../parts/Dialog';
 import { useWork } from '../../parts/work';
+import { Act } from './Act';
 import { Alert } from './Alert';
 import { number } from './format';
 import { shardName } from './Health';
-import { token } from './session';
+import { status, token } from './session';
+import { copiesWithout } from './status';
 import { texts } from './texts';
 import { useWatched } from './watched';
 
@@ -48,7 +50,8 @@ const NodeForm = ({ name }: { name: string }) => {
   };
   const node = watched.value.value;
   if (!node) return <Alert error={watched.error.value} />;
-  const drain = () => call(node.is_draining ? 'delete' : 'put', '/v2/operator/nodes/{node}/drain', to());
+  const drain = (method: 'put' | 'delete') => call(method, '/v2/operator/nodes/{node}/drain', to());
+  const left = status.value ? copiesWithout(status.value, name) : 0;
   return (
     <div class="moves">
       <p role="status">
@@ -68,9 +71,19 @@ const NodeForm = ({ name }: { name: string }) => {
       </form>
       <p>{said.drainText}</p>
       <div class="row">
-        <button class="button primary" disabled={isBusy.value} onClick={() => act(drain)}>
-          {node.is_draining ? said.undrain : said.drain}
-        </button>
+        {node.is_draining ? (
+          <button class="button primary" disabled={isBusy.value} onClick={() => act(() => drain('delete'))}>
+            {said.undrain}
+          </button>
+        ) : (
+          <Act
+            title={said.drainSure(name)}
+            text={said.copiesLeft(left)}
+            label={said.drain}
+            isDanger={left < 3}
+            onDo={() => drain('put').then(watched.again)}
+          />
+        )}
         <button
           class="button danger"
           disabled={isBusy.value || !node.is_empty}

@@ -22,6 +22,7 @@ export type Warning = { level: Exclude<Level, 'well'>; key: string; at: string }
   | { is: 'unserved'; shards: ShardLine[]; ms: number }
   | { is: 'down' | 'slow' | 'full' | 'clock'; node: NodeLine }
   | { is: 'copy'; node: number; shards: ShardLine[]; why: string }
+  | { is: 'copies'; count: number }
   | { is: 'quarantined' | 'letters'; shards: ShardLine[]; count: number }
 );
 
@@ -73,14 +74,21 @@ function ofShards(all: ShardLine[]): Warning[] {
 }
 
 // The worst first.
-export function warningsOf({ nodes, shards }: Status): Warning[] {
+export function warningsOf({ nodes, shards, copies }: Status): Warning[] {
   const unserved = shards.filter((it) => (it.unserved_ms ?? 0) >= MOVING_MS);
   const ms = Math.max(...unserved.map((it) => it.unserved_ms ?? 0));
   const worst: Warning[] = unserved.length
     ? [{ is: 'unserved', shards: unserved, ms, level: 'broken', key: 'unserved', at: atShard(unserved) }]
     : [];
+  // The cure is to undrain a node, or to add one.
+  const at = `node-${(nodes.find((it) => it.is_draining) ?? nodes[0])?.node}`;
+  if (copies.is_short) worst.push({ is: 'copies', count: copies.kept, level: 'degraded', key: 'copies', at });
   return [...worst, ...ofNodes(nodes), ...ofCopies(shards), ...ofShards(shards)];
 }
+
+/** How many copies of the data are left when a node is drained. */
+export const copiesWithout = ({ nodes, copies }: Status, name: string) =>
+  Math.min(copies.wanted, nodes.filter((it) => it.name !== name && it.weight > 0 && !it.is_draining).length);
 
 export const isShardTroubled = (it: ShardLine) =>
   !it.is_serving || it.quarantined > 0 || it.dead_letters > 0 || it.copies.some((copy) => copy.trouble);

@@ -101,6 +101,7 @@ export const en = {
     full: (node: string, free: string) => `The disk of ${node} is nearly full: ${free} free`,
     clock: (node: string, time: string) => `The clock of ${node} is wrong: ${time}`,
     copy: (node: string, shards: string, why: string) => `Copy on ${node} ${why}: ${shards}`,
+    copies: (count: number) => `Only ${several(count, 'copy', 'copies')} of the data: add or undrain a node`,
     quarantined: (shards: string, count: number) => `${several(count, 'entity', 'entities')} in quarantine: ${shards}`,
     letters: (shards: string, count: number) => `${several(count, 'dead letter')}: ${shards}`,
     more: (count: number) => `and ${count} more`,
@@ -126,6 +127,13 @@ export const en = {
     weigh: 'Set weight',
     drainText: 'A drain moves all shards, files, jobs and clients to the other nodes. A removal cannot be undone.',
     drain: 'Drain',
+    drainSure: (node: string) => `Drain ${node}?`,
+    copiesLeft: (count: number): string =>
+      [
+        'No other node can take its data.',
+        'The cluster then keeps only 1 copy of the data. If that disk fails, all data since the last backup is lost.',
+        'The cluster then keeps only 2 copies of the data, and stops while either node is away.',
+      ][count] ?? `The cluster then keeps ${count} copies of the data.`,
     undrain: 'Undrain',
     drained: 'drained',
     remove: 'Remove',

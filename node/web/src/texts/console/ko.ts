@@ -90,6 +90,7 @@ export const ko: Texts = {
     full: (node, free) => `${node}: 디스크가 거의 가득 참, ${free} 남음`,
     clock: (node, time) => `${node}: 시계가 맞지 않음, ${time}`,
     copy: (node, shards, why) => `${node}의 복제본, ${why}: ${shards}`,
+    copies: (count) => `데이터 복제본이 ${count}개뿐임: 노드를 추가하거나 비우기를 취소하세요`,
     quarantined: (shards, count) => `격리된 엔티티 ${count}개: ${shards}`,
     letters: (shards, count) => `배달 못 한 메시지 ${count}개: ${shards}`,
     more: (count) => `외 ${count}개`,
@@ -126,6 +127,13 @@ export const ko: Texts = {
     weigh: '가중치 적용',
     drainText: '노드를 비우면 샤드, 파일, 작업, 클라이언트가 모두 다른 노드로 옮겨집니다. 제거는 되돌릴 수 없습니다.',
     drain: '비우기',
+    drainSure: (node) => `${node} 노드를 비울까요?`,
+    copiesLeft: (count) =>
+      [
+        '데이터를 넘겨받을 다른 노드가 없습니다.',
+        '데이터 복제본이 1개만 남습니다. 그 디스크가 고장 나면 마지막 백업 이후의 데이터를 모두 잃습니다.',
+        '데이터 복제본이 2개만 남고, 두 노드 중 하나라도 없으면 클러스터가 멈춥니다.',
+      ][count] ?? `데이터 복제본이 ${count}개 남습니다.`,
     undrain: '비우기 취소',
     drained: '비움',
     remove: '제거',
