@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use regex::{Captures, Regex};
+use regex::Regex;
 use serde_json::Value;
 
 /// What stands in the place of a secret.
@@ -48,20 +48,31 @@ static PLURAL_PAIR: LazyLock<Regex> = LazyLock::new(|| regex(&format!("^{PLURALS
 
 static PUBLIC_NAME: LazyLock<Regex> = LazyLock::new(|| regex(&format!(r"{}\]?$", public_name())));
 
+/// What stands between the name of a secret and its value.
+const IS: &str = r#"(?:\]?\\?["'`])?(?:\]|%5[Dd])?(?:(?:: str)?[ \t]*=>?| ?:)[ \t]*"#;
+
+/// What stands before a password without quotes.
+static BARE_PASSWORD: LazyLock<Regex> =
+    LazyLock::new(|| regex(&format!("^(?:--)?(?i-u:{PASSWORDS})(?:{IS}| )$")));
+
+/// Where such a password ends, which may have spaces: with its line, with the text that quotes it, or at the next name.
+static PASSWORD_END: LazyLock<Regex> = LazyLock::new(|| {
+    regex(r#"[\r\n]|\\[nr"']|</|["'](?:\W|$)|[\s,;&]+(?:[(\[{]*["'<]|--\w|[\w.\[\]%-]+(?:[ \t]*=|:))"#)
+});
+
 /// One group takes part in each match, and is the secret.
 static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     let (any, word) = (format!("(?i-u:{HEADERS}|{PASSWORDS}|{TOKENS})"), r#"[^\s&,;"'<]"#);
-    let is = r#"(?:\]?\\?["'`])?(?:\]|%5[Dd])?(?:(?:: str)?[ \t]*=>?| ?:)[ \t]*"#;
     let (name, letter) = (format!(r"[A-Za-z0-9_.\[-]*{any}\]?"), "A-Za-zÀ-ɏ");
     // Also within what Python, PHP and Rust print around a string.
     let quoted = r#"(?:[bu]|\s*string\([0-9]+\) |(?:Some\(|String\()+)?(?:"((?:[^"\\]|\\.)*)|'((?:[^'\\]|\\.)*)|\\"((?:[^"\\]|\\\\\\.|\\[^"])*)|\\'((?:[^'\\]|\\\\\\.|\\[^'])*))"#;
     let patterns = [
         // It consumes the name, so that the value is judged by its own form.
         &format!(r"(?:[(\[][bu]?\\?)?{}()", public_name()),
-        &format!(r#"(?:{any}|{PLURALS}){is}(?:{quoted}|\[((?:'[^']*'|"[^"]*"|[^\]])*))"#),
+        &format!(r#"(?:{any}|{PLURALS}){IS}(?:{quoted}|\[((?:'[^']*'|"[^"]*"|[^\]])*))"#),
         &format!(r#"[(\[][bu]?\\?["']{name}\\?["'], ?{quoted}\\?["'][)\]]"#),
         &format!(r#"--{name}\\?["'], ?{quoted}"#),
-        &format!(r#"{any}\]?\\?["'],\s*\\?["'][Vv]alue{is}{quoted}"#),
+        &format!(r#"{any}\]?\\?["'],\s*\\?["'][Vv]alue{IS}{quoted}"#),
         // A part of a multipart form, as it is or escaped.
         &format!(r#"{any}\]?\\?"(?:\r\n\r\n([^\r\n]+)|\\r\\n\\r\\n((?:[^\\]|\\[^r])+))"#),
         // A URL within a query.
@@ -71,14 +82,14 @@ static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
         ),
         r"(?:PASSWORD|IDENTIFIED BY) '([^']*)",
         r"BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)",
-        &format!(r#"(?i-u:{HEADERS}){is}([^\r\n"']+)"#),
+        &format!(r#"(?i-u:{HEADERS}){IS}([^\r\n"']+)"#),
         // A separator belongs to the password unless another pair follows it.
         &format!(
-            r#"(?i-u:{PASSWORDS}){is}(?:({word}+(?:[,;&][^\s&,;"'<=:]+)+)[,;]?(?:[\s"']|$)|({word}+))"#
+            r#"(?i-u:{PASSWORDS}){IS}(?:({word}+(?:[,;&][^\s&,;"'<=:]+)+)[,;]?(?:[\s"']|$)|({word}+))"#
         ),
         &format!(r"(?i-u:{TOKENS})=({word}+)"),
-        &format!(r"(?i-u:{TOKENS}){is}({word}*[0-9]{word}*|{word}{{16,}})"),
-        &format!(r"{PLURALS}(?:=({word}+)|{is}({word}{{16,}}))"),
+        &format!(r"(?i-u:{TOKENS}){IS}({word}*[0-9]{word}*|{word}{{16,}})"),
+        &format!(r"{PLURALS}(?:=({word}+)|{IS}({word}{{16,}}))"),
         &format!(r"--{any} ({word}+)"),
         &format!(r"<{any}>([^<]*)"),
         r"(?i-u:bearer) ([A-Za-z0-9._~+/=-]{16,})",
@@ -129,21 +140,40 @@ fn is_count(text: &str) -> bool {
 
 /// Replaces the secrets in a text, and removes its colours.
 pub(crate) fn redact(text: &mut String) {
-    let replace = |found: &Captures<'_>| {
-        let all = found.get_match();
-        let secret = found.iter().skip(1).flatten().next().unwrap_or(all);
-        let (before, rest) = all.as_str().split_at(secret.start() - all.start());
-        match secret_bytes(before, secret.as_str()) {
-            0 => all.as_str().to_owned(),
-            bytes => [before, REDACTED, &rest[bytes..]].concat(),
-        }
-    };
     if text.contains('\u{1b}') {
         *text = COLOUR.replace_all(text, "").into_owned();
     }
     if SECRET_TEXT.is_match(text) {
-        *text = SECRET_TEXT.replace_all(text, replace).into_owned();
+        *text = without_secrets(text);
     }
+}
+
+fn without_secrets(text: &str) -> String {
+    let (mut redacted, mut copied) = (String::new(), 0);
+    let mut matches = SECRET_TEXT.captures_iter(text).peekable();
+    while let Some(found) = matches.next() {
+        let all = found.get_match();
+        let secret = found.iter().skip(1).flatten().next().unwrap_or(all);
+        let before = &text[all.start()..secret.start()];
+        let mut end = secret.start() + secret_bytes(before, secret.as_str());
+        if end == secret.start() {
+            continue;
+        }
+        if end == secret.end() && BARE_PASSWORD.is_match(before) {
+            let next = matches.peek().map_or(text.len()..text.len(), |it| it.get_match().range());
+            let stop = PASSWORD_END.find(&text[end..next.end]).map(|it| end + it.start());
+            let rest = &text[end..stop.unwrap_or(next.start).min(next.start)];
+            end += unbracketed(rest.trim_end_matches([' ', '\t', ',', ';'])).len();
+        }
+        redacted.extend([&text[copied..secret.start()], REDACTED]);
+        copied = end;
+    }
+    redacted + &text[copied..]
+}
+
+/// A value without the brackets at its end, which close what is around the pair.
+fn unbracketed(value: &str) -> &str {
+    if value.contains(['(', '[', '{']) { value } else { value.trim_end_matches([')', ']', '}']) }
 }
 
 /// How much of a matched value is secret, given the part of the match before it.
@@ -155,12 +185,7 @@ fn secret_bytes(before: &str, value: &str) -> usize {
     if before.ends_with(['"', '\'']) {
         return value.len();
     }
-    // Brackets at the end close what is around the pair.
-    let bare = if value.contains(['(', '[', '{']) {
-        value
-    } else {
-        value.trim_end_matches([')', ']', '}'])
-    };
+    let bare = unbracketed(value);
     let is_harmless = if before.is_empty() {
         value.starts_with("git@") || value.rsplit_once('.').is_some_and(|it| has(EXTENSIONS, it.1))
     } else {
@@ -229,7 +254,10 @@ mod tests {
             r#"{"password_confirmation" => "«tea»"} [["password_digest", "«$2a»"], ["id", 1]]"#,
             "user%5Bpassword%5D=«tea»&user[password]=«tea»&a=1 [password] => «tea»",
             r#"["password"]=> string(3) "«tea»" Login { password: Some("«tea»") }"#,
-            "password=«ab,c;d» password=«ab»,user=bo password=«ab», then",
+            "password=«ab,c;d» password=«ab»,user=bo password=«ab, then»",
+            "password=«correct horse, battery» user=bo\npassword: «it's a b»\nnext line",
+            r#"Login(password=«a b») {"msg":"pwd=«a b»","a":1} --password «a b» --port 1"#,
+            "password=«a b to» «ann@example.org»",
             "Login(name=bo, password=«tea») {Name:bo Password:«tea»} DB_PASS=«tea»",
             r#"{"body":"{\"password\":\"«a\\\"b»\",\"name\":\"bo\"}"}"#,
             "?next_page_token=a1&pageToken=b2&access_token=«c3»&max_tokens=50&continuation-token=d4",
