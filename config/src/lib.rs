@@ -11,18 +11,18 @@
 //! | [`network`]  | IP networks in CIDR notation                                         |
 //! | [`mod@load`] | sources of settings, later ones take precedence                      |
 //! | [`error`]    | errors of the configuration, with advice                             |
+//! | [`nearest`]  | the known word most like a mistyped one                              |
 //! | [`program`]  | name of this program; those that come with it                        |
 
 pub mod error;
 pub mod fields;
 pub mod load;
 pub mod memory;
+pub mod nearest;
 pub mod network;
 pub mod program;
 pub mod section;
 pub mod values;
-
-mod nearest;
 
 pub use error::ConfigError;
 pub use load::{load, load_common, merge};

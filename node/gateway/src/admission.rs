@@ -234,6 +234,7 @@ impl<'a> Target<'a> {
     /// The target of an HTTP request. Routes that can be read answer to `HEAD` as well.
     pub(crate) fn of(method: &'a Method, uri: &'a Uri, extensions: &'a Extensions) -> Self {
         let route = extensions.get::<MatchedPath>().map(MatchedPath::as_str);
+        let route = route.map(|it| it.strip_suffix('/').filter(|it| !it.is_empty()).unwrap_or(it));
         let method = if method == Method::HEAD { "GET" } else { method.as_str() };
         Self { method, path: route.unwrap_or_else(|| uri.path()), handle: None }
     }
@@ -379,6 +380,7 @@ impl Pass {
         {
             return Err(scope_missing(&permission));
         }
+        gateway.check_limit(endpoint, input)?;
         let begin = || self.drive_anew(|cx| endpoint.run(input, cx));
         let running =
             gateway.scheduler.run(self.flow(), weight_of(endpoint), Some(self.deadline()), begin);

@@ -15,7 +15,7 @@ pub use crate::arrival::{Arrival, Outcome, Untraced, Waited};
 use crate::claim::{Claim, divert};
 use crate::consistency::Chosen;
 use crate::cors::{cors, is_cookie_valid};
-use crate::limiter::Visitor;
+use crate::limiter::{Visitor, is_of_console};
 use crate::peer::{Peer, Remote};
 use crate::problem::{HEADER_TOO_LARGE, INTERNAL, respond};
 use crate::safety::{asks_for_password, leads_to_password, tls_required};
@@ -42,8 +42,14 @@ pub(crate) async fn layer(
     next: Next,
 ) -> Response {
     let (gateway, claims) = &*state;
+    let (head, body) = request.into_parts();
+    // No rule may keep an operator from the page that corrects it. Other protocols and routes may have the same paths.
+    let is_console = is_of_console(head.uri.path())
+        && head.extensions.get::<MatchedPath>().is_none_or(|it| it.as_str() == "/console")
+        && !claims.iter().any(|it| (it.recognises)(&head));
+    let request = Request::from_parts(head, body);
     let routes = |request| divert(gateway, claims, request, next);
-    cors(&gateway.origins, request, |request| admit(gateway, remote, request, routes)).await
+    cors(&gateway.origins, request, |request| admit(gateway, remote, request, is_console, routes)).await
 }
 
 /// Lets a request through if it is within its limits, and finishes its answer.
@@ -51,6 +57,7 @@ async fn admit<F: Future<Output = Response>>(
     gateway: &Gateway,
     remote: Remote,
     mut request: Request,
+    is_free: bool,
     next: impl FnOnce(Request) -> F,
 ) -> Response {
     let arrival = Arrival::of_request(gateway, &request);
@@ -68,7 +75,7 @@ async fn admit<F: Future<Output = Response>>(
     let lacks_tls = !gateway.plain_networks.admits(&visitor);
     let (chosen, admitted) = match chosen {
         Ok(_) if lacks_tls && leads_to_password(request.headers()) => (None, Err(tls_required())),
-        Ok(chosen) => (chosen, gateway.limiter.arrive(&visitor, &request).await),
+        Ok(chosen) => (chosen, gateway.limiter.arrive(&visitor, &request, is_free).await),
         Err(problem) => (None, Err(problem)),
     };
     let handle = || match &chosen {

@@ -29,7 +29,7 @@ use crate::cors::Origins;
 use crate::driver::Driver;
 use crate::endpoint::Endpoint;
 use crate::keys::{Declarations, KeyCache};
-use crate::limiter::{Alias, Limiter};
+use crate::limiter::{Alias, KnownRoutes, Limiter};
 use crate::metrics::Metrics;
 use crate::middleware::{self, Arrival};
 use crate::openapi::{self, Description};
@@ -64,6 +64,7 @@ pub struct Gateway {
     /// The metrics of requests.
     pub metrics: Metrics,
     pub(crate) limiter: Limiter,
+    pub(crate) known_routes: KnownRoutes,
     pub(crate) scheduler: Arc<Scheduler>,
     pub(crate) trusted_proxies: Vec<Network>,
     pub(crate) plain_networks: PlainNetworks,
@@ -158,7 +159,7 @@ impl Gateway {
         }
 
         let sections = sections(&mut node.description, &endpoints);
-        gateway.limiter.set_aliases(aliases(&mut node.description, &endpoints, &sections));
+        gateway.set_routes(aliases(&mut node.description, &endpoints, &sections));
         node.declarations.complete(&gateway.endpoints, &mut node.description);
         gateway.declarations.get_or_init(|| node.declarations);
         let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
@@ -246,6 +247,7 @@ impl Gateway {
             endpoints: endpoints.iter().map(named).collect(),
             metrics,
             limiter,
+            known_routes: KnownRoutes::default(),
             scheduler,
             trusted_proxies: config.trusted_proxies.clone(),
             plain_networks,
@@ -282,7 +284,7 @@ fn aliases(
         let second = other
             .split_once(' ')
             .and_then(|(method, path)| Some(format!("{method} {}", sections.second_path(path)?)));
-        let names = second.into_iter().chain((other != route).then(|| other.to_owned()));
+        let names = second.into_iter().chain([other.to_owned()]);
         all.extend(names.map(|name| Alias { route: route.to_owned(), name }));
     };
     for (path, method, _) in description.operations() {

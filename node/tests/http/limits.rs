@@ -100,6 +100,7 @@ async fn operators_change_rules_while_a_node_runs() {
     let page = ask("GET /v1/me");
     assert_eq!(rig.send(rule("enforce")).await.status, 204);
     until(&rig, &page, 429).await;
+    assert_eq!(rig.send(ask("GET /v1/me/")).await.status, 429, "a slash makes no difference");
     assert_eq!(rig.send(rule("dry_run")).await.status, 204);
     until(&rig, &page, 401).await;
     let would_refuse = |list: &Value| {
@@ -123,6 +124,32 @@ async fn operators_change_rules_while_a_node_runs() {
     assert_eq!(rig.send(delete.clone()).await.status, 204);
     until(&rig, &page, 401).await;
     assert_eq!(rig.send(delete).await.code(), "limit_unknown");
+}
+
+#[tokio::test]
+async fn no_rule_counts_nothing_or_locks_the_operator_out() {
+    let rig = limited("name = \"all\"\nlimit = 1\nwindow_seconds = 3600").await;
+    let set = |route: &str, by: &str| {
+        let rule = json!({ "limit": 1, "routes": [route], "by": [by] });
+        rig.send(ask("PUT /v1/operator/limits/a").token(&rig.operator).json(rule.to_string()))
+    };
+    for (route, by, advice) in [
+        ("POST /v1/post", "address", "`POST /v1/posts`"),
+        ("GET /v1/tags/spam/posts", "address", "`GET /v1/tags/{tag}/posts`"),
+        ("/v2/users/7/*", "address", "`/v2/users/{user}/*`"),
+        ("/v1/operator/limits", "address", "never limited"),
+        ("POST /v1/posts", "handle", "`by`"),
+    ] {
+        let answer = set(route, by).await;
+        assert!(answer.status == 422 && answer.field("detail").contains(advice), "{answer:?}");
+    }
+    for route in ["POST /v2/posts", "/v1/users/{user}/*", "/bucket/*", "POST /redis"] {
+        assert_eq!(set(route, "account").await.status, 204, "{route}");
+    }
+    until(&rig, &ask("GET /v1/me"), 429).await;
+    for path in ["console", "console/limits", "assets/a.js", "v2/openapi.json", "v2/operator/whoami"] {
+        assert_ne!(rig.send(ask(&format!("GET /{path}"))).await.status, 429, "{path}");
+    }
 }
 
 #[tokio::test]

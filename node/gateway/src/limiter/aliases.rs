@@ -4,7 +4,7 @@ use base::limits::api::{RouteCost, SetLimit};
 use base::limits::pattern::RoutePattern;
 
 /// A route as requests reach it, and another name for it. Both are a method and a path, such as `POST /v1/posts`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Alias {
     pub(crate) route: String,
     pub(crate) name: String,
@@ -27,6 +27,6 @@ pub(super) fn widen(rule: &SetLimit, aliases: &[Alias]) -> SetLimit {
     wide
 }
 
-fn fits(pattern: &RoutePattern, route: &str) -> bool {
+pub(super) fn fits(pattern: &RoutePattern, route: &str) -> bool {
     route.split_once(' ').is_some_and(|(method, path)| pattern.fits(method, path))
 }

@@ -1,5 +1,6 @@
 //! Decisions about requests: whether they are within the limits of all rules that concern them.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -16,6 +17,7 @@ use tasks::{Moment, Shared};
 use tokio::time::sleep;
 
 use super::Alias;
+use super::routes::FREE;
 use super::rules::{Enforced, Rules, counters};
 use super::standing::{Standing, seconds};
 use super::table::Table;
@@ -27,17 +29,6 @@ use crate::problem::TOO_MANY_REQUESTS;
 
 /// Jitter for clients that are refused at the same time: their wait is extended by up to this part of it.
 const SPREAD_PART: u64 = 4;
-
-/// What is never counted: health checks, and the ways to correct a wrong rule and to revoke the key that set it.
-const FREE: [&str; 7] = [
-    "/livez",
-    "/readyz",
-    "/metrics",
-    "/v1/operator/keys",
-    "/v1/operator/keys/{id}",
-    "/v1/operator/limits",
-    "/v1/operator/limits/{name}",
-];
 
 /// Decides about requests. Clones share state.
 #[derive(Clone)]
@@ -111,13 +102,16 @@ impl Limiter {
         self.0.requests.clone()
     }
 
-    /// Decides about a request whose route is known, and nothing else.
+    /// Decides about a request whose route is known, and nothing else. No rule counts one that `is_free`.
     pub(crate) fn arrive(
         &self,
         visitor: &Visitor,
         request: &Request,
+        is_free: bool,
     ) -> impl Future<Output = Result<Permit, Problem>> + use<> {
         let target = Target::of(request.method(), request.uri(), request.extensions());
+        // It is then treated as a health check, which also gets the headers.
+        let target = if is_free { Target { path: FREE[0], ..target } } else { target };
         held_back(self.decide(visitor, &Asked { target, account: None }, Scope::Arrival))
     }
 
@@ -135,7 +129,7 @@ impl Limiter {
     /// Whether a rule counts the requests to a target by account.
     pub(crate) fn counts_accounts(&self, Target { method, path, .. }: Target<'_>) -> bool {
         let is_counting = |it: &SetLimit| {
-            it.mode != Mode::Off && it.by.contains(&Part::Account) && it.concerns(method, path)
+            it.mode != Mode::Off && it.by.contains(&Part::Account) && it.concerns(method, &as_documented(path))
         };
         self.0.rules.with(|rules| rules.iter().any(|it| is_counting(&it.wide)))
     }
@@ -154,7 +148,7 @@ impl Limiter {
     ) -> Result<(Permit, Duration), Problem> {
         let (rules, now) = (self.0.rules.with(|it| Arc::clone(it)), self.now());
         self.wake(now);
-        let Target { method, path, .. } = asked.target;
+        let (method, path) = (asked.target.method, &*as_documented(asked.target.path));
         let is_free = FREE.contains(&path);
         let mut permit = Permit { limiter: self.clone(), counters: Vec::new() };
         let mut delay = Duration::ZERO;
@@ -216,6 +210,11 @@ impl Limiter {
             self.0.client.supervisor().keep(TASKS, move || keep(limiter.clone()));
         }
     }
+}
+
+/// A path as rules name it: `OpenAPI` has no mark for the rest of a path.
+fn as_documented(path: &str) -> Cow<'_, str> {
+    if path.contains("{*") { path.replace("{*", "{").into() } else { path.into() }
 }
 
 /// Waits until it is the request's turn.

@@ -8,6 +8,7 @@
 //! | `visitor`  | client of a request, and the counters that it belongs to                  |
 //! | `rules`    | rules that hold now: those of the settings, and those of operators        |
 //! | `aliases`  | other names by which rules know a route                                   |
+//! | `routes`   | routes that rules can count, and those that they never do                 |
 //! | `settings` | the tables `[[limits]]` of the configuration                              |
 //! | `table`    | copies of counters, within their memory                                   |
 //! | `standing` | rate limit headers of responses                                           |
@@ -16,6 +17,7 @@
 mod aliases;
 #[expect(clippy::module_inception, reason = "the limiter itself, beside its parts")]
 mod limiter;
+mod routes;
 mod rules;
 mod settings;
 mod standing;
@@ -27,5 +29,6 @@ pub(crate) use aliases::Alias;
 pub use base::limits::defaults::SAFE_RULES;
 pub use limiter::Scope;
 pub(crate) use limiter::{Limiter, Permit};
+pub(crate) use routes::{KnownRoutes, is_of_console};
 pub use settings::{LIMITS, limits};
 pub use visitor::Visitor;

@@ -63,7 +63,12 @@ impl Part for Proxy {
         node.scope_form(crate::access::FORM);
         node.claim_hosts(ROUTE, ReverseProxy::takes, &proxy, forward);
         traffic::show_servers(node, &proxy);
-        let secured = Arc::clone(&proxy);
+        let (limited, secured) = (Arc::downgrade(&proxy), Arc::clone(&proxy));
+        node.gateway.limit_foreign_paths(move || {
+            let backends = limited.upgrade().map(|it| it.all_backends()).unwrap_or_default();
+            let routes = backends.values().flat_map(|it| &it.upstream.routes);
+            routes.map(|it| it.prefix().to_owned()).collect()
+        });
         node.provide(HttpsHosts(Arc::new(move || {
             let backends = secured.all_backends();
             let routes = backends.values().flat_map(|it| &it.upstream.routes);
