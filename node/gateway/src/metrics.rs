@@ -21,6 +21,8 @@ type Source = Arc<dyn Fn() -> Vec<MetricFamily> + Send + Sync>;
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
+    /// The names of the metrics in the registry.
+    names: Shared<Vec<String>>,
     sources: Shared<Vec<Source>>,
     requests: IntCounterVec,
     seconds: HistogramVec,
@@ -37,15 +39,24 @@ impl Metrics {
         let seconds = HistogramOpts::new("roost_request_seconds", "Request latency in seconds.");
         let seconds = seconds.buckets(SECONDS.to_vec());
         let seconds = HistogramVec::new(seconds, &["route"]).expect("sound names");
-        let registry = Registry::new();
-        add(&registry, requests.clone());
-        add(&registry, seconds.clone());
-        Self { registry, sources: Shared::default(), requests, seconds, counters }
+        let (registry, names, sources) = Default::default();
+        let metrics = Self { registry, names, sources, requests, seconds, counters };
+        metrics.add(metrics.requests.clone());
+        metrics.add(metrics.seconds.clone());
+        metrics
     }
 
     /// Shows a metric that a part keeps.
     pub fn add(&self, collector: impl Collector + 'static) {
+        self.names.with(|all| all.extend(collector.desc().iter().map(|it| it.fq_name.clone())));
         add(&self.registry, collector);
+    }
+
+    /// The names of the metrics that parts keep, and that have no series yet.
+    pub fn names_without_series(&self) -> Vec<String> {
+        let (mut names, shown) = (self.names.with(|it| it.clone()), self.registry.gather());
+        names.retain(|name| shown.iter().all(|it| it.name() != name));
+        names
     }
 
     /// A request to a route was answered.

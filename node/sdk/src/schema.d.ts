@@ -1404,6 +1404,16 @@ export interface Routes {
     };
   };
   /** Removes the second factor of a user who has lost both the app and the recovery codes. */ 'DELETE /v2/operator/accounts/{handle}/second-factor': { path: { handle: Schemas['HandleName'] }; reply: undefined };
+  /** Lists the metrics that alerting rules can name, with the rules that match no series. */ 'GET /v2/operator/alert-metrics': {
+    query?: {
+      /** The `next` of the page before. */ cursor?: string;
+      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
+    };
+    reply: {
+      items: Schemas['AlertMetric'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
+    };
+  };
   /** Lists the receivers of alerts. */ 'GET /v2/operator/alert-receivers': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
@@ -3198,12 +3208,18 @@ export interface Schemas {
     /** The receivers whose last notification says that it fires. */ notified: string[];
     /** When receivers were last told of it, at its present severity. */ notified_at?: { [key: string]: string };
     /** The name of its rule. */ rule: string;
+    /** When its rule was set, if a series was beyond the threshold at last sight. */ rule_set_at?: string | null;
     /** That of its rule. */ severity: Schemas['AlertSeverity'];
     /** Its phase. */ state: Schemas['AlertState'];
     /** That of its rule. */ summary: string;
+    /** The receivers that could not be told that it fires. They are told when they are back, also after its end. */ undelivered?: string[];
     /** The last value beyond the threshold. */ value: number;
   };
   /** The body that a webhook gets: that of Alertmanager's webhook, or a message for Slack. */ AlertFormat: 'alertmanager' | 'slack';
+  /** A metric that rules can name. */ AlertMetric: {
+    name: string;
+    /** The rules on it that match no series on any node that answers. */ rules_without_series: string[];
+  };
   /** A receiver of notifications. It has either `webhook` or `address`. */ AlertReceiver: {
     /** A mailbox, browser, app or phone. */ address?: Schemas['Address'] | null;
     /** The body that `webhook` gets; `alertmanager` when not given. */ format?: Schemas['AlertFormat'] | null;

@@ -29,6 +29,13 @@ await create('New rule', 'Memory', {
   'Group by labels': 'instance',
   'Alert above': '0.5',
 });
+await create('New rule', 'Elsewhere', {
+  Summary: 'No node has this name.',
+  Metric: 'roost_resident_bytes',
+  'Only series with these labels': 'instance=none',
+  'Alert above': '0.5',
+});
+await page.waitForSelector('tr:has-text("Elsewhere") :text("matches no series")');
 await create('Silence', 'known');
 const state = await page.textContent('#alerts [data-state]:has(.paused)');
 const summary = await page.textContent('#alerts th small');

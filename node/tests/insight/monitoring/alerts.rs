@@ -295,6 +295,8 @@ async fn bad_input_is_refused_and_changes_nothing() {
             "`within_seconds`",
         ),
         ("alert-rules/A", &rule, up("name", json!("node_load1")), "`name`"),
+        ("alert-rules/A", &rule, up("name", json!("roost_storage_fre_bytes")), "`roost_storage_free_bytes`"),
+        ("alert-rules/A", &rule, up("name", json!("roost_request_seconds")), "`roost_request_seconds_sum`"),
         ("alert-rules/A", &rule, up("increase_seconds", json!(60)), "no counter"),
         ("alert-rules/A", &rule, up("by", json!(["a b"])), "`by`"),
         ("alert-rules/A", &rule, up("matchers", json!({ "a": "b)|(c" })), "regular expression"),

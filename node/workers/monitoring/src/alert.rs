@@ -39,6 +39,12 @@ pub(crate) struct Alert {
     /// For receivers that group by severity: the earlier severities whose groups are not yet told that it has left.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) former_severities: BTreeMap<String, BTreeSet<AlertSeverity>>,
+    /// The receivers that could not be told that it fires. They are told when they are back, also after its end.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) undelivered: BTreeSet<String>,
+    /// When its rule was set, if a series was beyond the threshold at last sight.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rule_set_at: Option<Time>,
     /// When it has entered its phase, or its severity has risen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) changed_at: Option<Time>,
@@ -69,7 +75,7 @@ impl Alert {
     pub(crate) fn new(rule: &str, labels: Labels) -> Self {
         let (severity, summary, value, active_at, cleared_at, notified) = Default::default();
         let (rule, state) = (rule.to_owned(), AlertState::Resolved);
-        let (notified_at, former_severities, changed_at) = Default::default();
+        let (notified_at, former_severities, undelivered, rule_set_at, changed_at) = Default::default();
         Self {
             rule,
             labels,
@@ -82,6 +88,8 @@ impl Alert {
             notified,
             notified_at,
             former_severities,
+            undelivered,
+            rule_set_at,
             changed_at,
         }
     }
@@ -130,7 +138,7 @@ impl Alert {
                 self.summary.clone_from(&rule.summary);
                 (self.value, self.cleared_at) = (value, None);
             }
-            (Observation::Clear(_), AlertState::Pending) if is_unsent => {
+            (Observation::Clear(_), AlertState::Pending) if is_unsent && self.undelivered.is_empty() => {
                 return None;
             }
             (Observation::Clear(keep_firing_seconds), AlertState::Pending | AlertState::Firing) => {
@@ -177,7 +185,7 @@ mod tests {
     use crate::state::State;
 
     /// Evaluates once a minute. The cause is there (`#`) or not (`.`); `s` and `_` are the same under a silence, `x`
-    /// and `,` while the receiver is away. Yields the states, in capitals where a notification is sent.
+    /// and `,` while the receiver is away. Yields the states, and in capitals the notifications that are sent.
     fn run(for_seconds: u32, keep_firing_seconds: u32, script: &str) -> String {
         let rule = format!("summary = 'a'\nabove = 0\nfor_seconds = {for_seconds}");
         let (rule, mut all): (AlertRule, _) = (toml::from_str(&rule).unwrap(), State::default());
@@ -200,9 +208,13 @@ mod tests {
             );
             let Some(alert) = all.alerts.get(&new.key()) else { return '-' };
             let state = format!("{:?}", alert.state).remove(0);
-            if let Some(sent) = due(&mut all, now).pop().filter(|_| !"x,".contains(event)) {
-                sent.mark_sent(&mut all, now);
-                return state;
+            match due(&mut all, now).pop() {
+                Some(failed) if "x,".contains(event) => failed.mark_failed(&mut all, now),
+                Some(sent) => {
+                    sent.mark_sent(&mut all, now);
+                    return if sent.status() == AlertState::Firing { 'F' } else { 'R' };
+                }
+                None => {}
             }
             state.to_ascii_lowercase()
         });
@@ -222,7 +234,8 @@ mod tests {
             ("silence ends", 0, 0, "ss#.", "ffFR"),
             ("silenced later", 0, 0, "#s_", "FfR"),
             ("receiver is late", 0, 0, "xx#,,.", "ffFrrR"),
-            ("receiver misses all", 0, 0, "xx,.", "ffrr"),
+            ("receiver misses all", 0, 0, "xx,...", "ffrFRr"),
+            ("receiver misses all, and it pends again", 60, 0, "xx,x,..", "pfrprFR"),
             ("receiver misses a pause", 60, 0, "##,##.", "pFrpfR"),
             ("receiver misses an end", 120, 0, "###,#.", "ppFrpR"),
         ];

@@ -3,7 +3,7 @@
 //! A node sets its flag before it asks the others, and goes on only if none has set its own. So evaluations do not overlap
 //! while the role passes to a node that has come back. Each side of a network partition has an evaluator.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -197,14 +197,25 @@ fn observe(state: &mut State, (name, rule): (&str, &AlertRule), values: &Values<
     for labels in breached.keys() {
         alerts.entry(labels.clone()).or_insert_with(|| Alert::new(name, labels.clone()));
     }
-    for (labels, alert) in alerts {
+    let present: BTreeSet<Labels> = values.groups.keys().map(labelled).collect();
+    let set_at = state.rules.written_at(name).filter(|_| rule.outlasts_series());
+    for (labels, mut alert) in alerts {
         let is_resolved = alert.state == AlertState::Resolved;
         let is_unknown = labels.get(INSTANCE).is_some_and(|it| values.unknown.contains(&it));
+        // A change of the rule ends it: the series may be gone for good, or no longer selected.
+        let has_vanished = set_at.is_some()
+            && alert.rule_set_at == set_at
+            && !present.contains(&labels)
+            && (alert.state == AlertState::Firing || (!is_resolved && rule.fires_when_absent()));
         let seen = match breached.get(&labels) {
             Some(value) if !is_resolved || room > 0 => Observation::Breached(rule, *value),
             None if is_unknown && !is_resolved => continue,
+            None if has_vanished => Observation::Breached(rule, alert.value),
             Some(_) | None => Observation::Clear(rule.keep_firing_seconds),
         };
+        if !has_vanished {
+            alert.rule_set_at = set_at.filter(|_| present.contains(&labels) && breached.contains_key(&labels));
+        }
         room -= usize::from(is_resolved && matches!(seen, Observation::Breached(..)));
         state.alerts.set(&alert.key(), alert.step(seen, now), now);
     }
@@ -324,6 +335,33 @@ mod tests {
             let mut state = State::default();
             state.rules.set("StorageFull", Some(toml::from_str(&rule).unwrap()), Time(0));
             assert_eq!(firing(state, script), expected, "{rule}: {script}");
+        }
+    }
+
+    #[test]
+    fn series_that_vanish_among_others_are_no_recovery() {
+        let host = |name: &str| Labels::from([("host".to_owned(), name.to_owned())]);
+        let cases = [
+            ("otel_a", "below = 1", true),
+            ("otel_a", "below = 1\nabsent = false", false),
+            ("roost_a", "below = 1", false),
+            ("roost_a", "below = 1\nabsent = true", true),
+            ("roost_a_total", "below = 1", true),
+            ("otel_a_total", "above = -1\nabsent = false", false),
+        ];
+        for (metric, fields, goes_on) in cases {
+            let text = format!("summary = 'A.'\nmetric = {{ name = '{metric}', by = ['host'] }}\n{fields}");
+            let (mut state, mut rule): (_, AlertRule) = (State::default(), toml::from_str(&text).unwrap());
+            let mut fires = |rule: &AlertRule, hosts: &[&str], second| {
+                let groups = hosts.iter().map(|it| (host(it), 0.0)).collect();
+                state.rules.set("A", Some(rule.clone()), Time(second));
+                observe(&mut state, ("A", rule), &Values { groups, ..Values::default() }, Time(second));
+                state.alerts.get(&Alert::new("A", host("a")).key()).unwrap().state == AlertState::Firing
+            };
+            assert!(fires(&rule, &["a", "b"], 1), "{text}");
+            assert_eq!(fires(&rule, &["b"], 2), goes_on, "{text}");
+            rule.summary = "B.".to_owned();
+            assert!(!fires(&rule, &["b"], 3), "{text}");
         }
     }
 

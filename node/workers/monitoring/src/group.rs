@@ -55,12 +55,23 @@ impl Notification {
         self.alerts.iter().map(Alert::status).min().expect("it has an alert")
     }
 
+    /// Notes in its alerts that the receiver was away, where it does not know that they fire.
+    pub(crate) fn mark_failed(&self, state: &mut State, now: Time) {
+        let is_news = |it: &&Alert| it.state == AlertState::Firing && !it.notified.contains(&self.name);
+        for sent in self.alerts.iter().filter(is_news) {
+            let mut alert = state.alerts.get(&sent.key()).expect("it was just read").clone();
+            alert.undelivered.insert(self.name.clone());
+            state.alerts.set(&sent.key(), Some(alert), now);
+        }
+    }
+
     /// Notes in its alerts that the receiver has got it.
     pub(crate) fn mark_sent(&self, state: &mut State, now: Time) {
         for sent in &self.alerts {
             let mut alert = state.alerts.get(&sent.key()).expect("it was just read").clone();
             if sent.severity == alert.severity {
-                if alert.state == AlertState::Resolved {
+                alert.undelivered.remove(&self.name);
+                if sent.state == AlertState::Resolved {
                     alert.notified.remove(&self.name);
                 } else {
                     alert.notified.insert(self.name.clone());
@@ -104,9 +115,13 @@ pub(crate) fn due(state: &mut State, now: Time) -> Vec<Notification> {
         for (name, receiver, matchers) in &routes {
             let is_held = is_taken && receiver.is_fallback == Some(true);
             let is_routed = !is_held && takes(receiver, matchers);
-            for alert in
-                alert.former(name).into_iter().map(Cow::Owned).chain([Cow::Borrowed(alert)])
-            {
+            // A receiver that was away hears first that the alert has fired, and then of its end.
+            let own = if alert.undelivered.contains(*name) {
+                Cow::Owned(Alert { state: AlertState::Firing, ..alert.clone() })
+            } else {
+                Cow::Borrowed(alert)
+            };
+            for alert in alert.former(name).into_iter().map(Cow::Owned).chain([own]) {
                 let group = groups.entry((*name, receiver.group_of(&alert))).or_default();
                 group.push(Member { alert, is_routed, is_silenced });
             }

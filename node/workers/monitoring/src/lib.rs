@@ -12,6 +12,7 @@
 //! | `received` | metrics that other programs send by OTLP |
 //! | `charts` | their history, and its routes |
 //! | `rule` | alerting rules, with the built-in ones |
+//! | `catalog` | the metrics that rules can name |
 //! | `alert` | state machine of an alert |
 //! | `state` | rules, silences, receivers and alerts, as nodes merge them |
 //! | `state_file` | the file with the state, which backups copy |
@@ -24,6 +25,7 @@
 //! | `routes` | routes for operators |
 
 mod alert;
+mod catalog;
 mod charts;
 mod evaluation;
 mod figures;

@@ -59,7 +59,7 @@ const RELEASE: Release = Release(3);
 
 /// What the tasks and routes of this part share.
 pub(crate) struct Monitor {
-    gateway: Arc<Gateway>,
+    pub(crate) gateway: Arc<Gateway>,
     pub(crate) interval: Duration,
     opened_at: Instant,
     samples: Shared<Samples>,

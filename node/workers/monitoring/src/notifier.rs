@@ -52,8 +52,12 @@ impl Notifier {
 
     /// Sends all notifications that are due, and marks their alerts. Those that fail stay due.
     pub(crate) async fn notify(&self, state: &mut State, now: Time) {
-        for sent in self.send_all(group::due(state, now), now).await {
-            sent.mark_sent(state, now);
+        for (notification, is_done) in self.send_all(group::due(state, now), now).await {
+            if is_done {
+                notification.mark_sent(state, now);
+            } else {
+                notification.mark_failed(state, now);
+            }
         }
     }
 
@@ -70,21 +74,21 @@ impl Notifier {
                 due.push(Notification::single(name, receiver, alert));
             }
         }
-        for sent in self.send_all(due, now).await {
+        for (sent, _) in self.send_all(due, now).await.into_iter().filter(|it| it.1) {
             last.insert(sent.name, now);
         }
         self.heartbeats.with(|it| *it = last);
     }
 
-    /// Yields those that need no further attempt.
-    async fn send_all(&self, due: Vec<Notification>, now: Time) -> Vec<Notification> {
+    /// Yields each with whether it needs no further attempt.
+    async fn send_all(&self, due: Vec<Notification>, now: Time) -> Vec<(Notification, bool)> {
         let results = join_all(due.iter().map(|it| self.send(it, now))).await;
-        let done = due.into_iter().zip(results).filter(|(it, result)| {
-            let Err(why) = result else { return true };
+        let done = due.into_iter().zip(results).map(|(it, result)| {
+            let Err(why) = result else { return (it, true) };
             tracing::warn!(receiver = it.name, rule = it.alerts[0].rule, %why, "alert not sent");
-            !matches!(why, NotSent::Later { .. } | NotSent::Held(_) | NotSent::Misconfigured(_))
+            (it, !matches!(why, NotSent::Later { .. } | NotSent::Held(_) | NotSent::Misconfigured(_)))
         });
-        done.map(|it| it.0).collect()
+        done.collect()
     }
 
     /// Sends one notification. Each attempt has the same id, on whichever node.

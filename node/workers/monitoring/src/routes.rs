@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use axum::response::Response;
+use config::nearest::nearest;
 use entity::route::Access;
 use entity::{Method, Permission, Problem, ProblemClass, Release};
-use futures::future::ok;
 use gateway::action::{Action, Nothing};
 use gateway::page::Page;
 use gateway::part::Mount;
@@ -16,6 +16,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::alert::Alert;
+use crate::catalog;
 use crate::group::Notification;
 use crate::monitor::Monitor;
 use crate::receiver::AlertReceiver;
@@ -36,6 +37,11 @@ trait Entry: DeserializeOwned + JsonSchema + PartialEq + Send + 'static {
 
     /// The entry as it is stored, or a sentence that says what is wrong with it.
     fn checked(self, monitor: &Monitor) -> Result<Self, String>;
+
+    /// The metric of roost that it cannot work without.
+    fn own_metric(&self) -> Option<&str> {
+        None
+    }
 }
 
 /// An alert, and the silences that it is under.
@@ -90,7 +96,7 @@ struct AlertSent {}
 pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     let summary = "Lists the firing alerts, the pending ones, and those resolved within a day.";
     let page = Page::json("ListAlerts", "/v1/operator/alerts", summary);
-    list(node, monitor, ("alerts", page), |monitor, state| {
+    list(node, monitor, ("alerts", page), |monitor, state| async move {
         let silences = state.silencer(monitor.client().now());
         let view =
             |(_, it): (_, &Alert)| AlertView { silenced_by: silences(it), alert: it.clone() };
@@ -100,7 +106,7 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     });
     let summary = "Lists the alerting rules, the built-in ones included.";
     let page = Page::json("ListAlertRules", "/v1/operator/alert-rules", summary);
-    list(node, monitor, ("rules", page), |_, state| {
+    list(node, monitor, ("rules", page), |_, state| async move {
         let view = |(name, rule): (&String, &AlertRule)| AlertRuleView {
             name: name.clone(),
             is_built_in: BUILT_IN.contains_key(name),
@@ -111,13 +117,13 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
         state.all_rules().into_iter().map(view).collect()
     });
     let page = Page::json("ListSilences", "/v1/operator/silences", "Lists the silences of alerts.");
-    list(node, monitor, ("silences", page), |_, state| {
+    list(node, monitor, ("silences", page), |_, state| async move {
         let all = state.silences.iter();
         all.map(|(name, it)| AlertSilenceView { name: name.clone(), silence: it.clone() }).collect()
     });
     let summary = "Lists the receivers of alerts.";
     let page = Page::json("ListAlertReceivers", "/v1/operator/alert-receivers", summary);
-    list(node, monitor, ("receivers", page), |_, state| {
+    list(node, monitor, ("receivers", page), |_, state| async move {
         let all = state.receivers.iter();
         all.map(|(name, it)| AlertReceiverView {
             name: name.clone(),
@@ -126,7 +132,10 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
         })
         .collect()
     });
-    node.permit(ALERTS.metrics(), &["ListAlertRules", "ListAlerts", "ListSilences"]);
+    let summary = "Lists the metrics that alerting rules can name, with the rules that match no series.";
+    let page = Page::json("ListAlertMetrics", "/v1/operator/alert-metrics", summary);
+    list(node, monitor, ("metrics", page), |monitor, _| async move { catalog::list(&monitor).await });
+    node.permit(ALERTS.metrics(), &["ListAlertMetrics", "ListAlertRules", "ListAlerts", "ListSilences"]);
     // The address of a receiver is a secret.
     node.permit(ALERTS, &["ListAlertReceivers", "TestAlertReceiver"]);
     add_changes(node, monitor);
@@ -176,18 +185,21 @@ fn add_changes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     node.action(&test, monitor, |monitor, name, Nothing {}| send_test(monitor, name));
 }
 
-fn list<T: JsonSchema + Serialize + 'static>(
+fn list<T: JsonSchema + Serialize + 'static, F: Future<Output = Vec<T>> + Send + 'static>(
     node: &mut Mount<'_>,
     monitor: &Arc<Monitor>,
     (field, page): (&'static str, Page),
-    read: fn(&Monitor, &State) -> Vec<T>,
+    read: fn(Arc<Monitor>, State) -> F,
 ) {
     let items = node.description.schema::<Vec<T>>();
     let schema = json!({ "type": "object", "required": [field], "properties": { (field): items } });
     let (access, problems, monitor) = (Access::Operator, &[NOT_FOUND], Arc::clone(monitor));
     node.page(&Page { access, schema, problems, list: Some(field), ..page }, move |_| {
-        let items = read(&monitor, &monitor.state.with(|it| it.clone()));
-        ok(Response::new(json!({ (field): items }).to_string().into()))
+        let reading = read(Arc::clone(&monitor), monitor.state.with(|it| it.clone()));
+        async move {
+            let items = reading.await;
+            Ok(Response::new(json!({ (field): items }).to_string().into()))
+        }
     });
 }
 
@@ -220,6 +232,14 @@ async fn change<T: Entry>(
     }
     let entry = entry.map(|it| it.checked(&monitor)).transpose();
     let entry = entry.map_err(|why| INVALID_INPUT.because(why))?;
+    if let Some(metric) = entry.as_ref().and_then(T::own_metric).map(str::to_owned) {
+        let names = catalog::own_names(&monitor).await;
+        if !names.contains(&metric) {
+            let nearest = nearest(&metric, names.iter().map(String::as_str));
+            let why = format!("There is no metric `{metric}`. The nearest one is `{nearest}`.");
+            return Err(INVALID_INPUT.because(why));
+        }
+    }
     // A node that was away has to know the write that this one replaces.
     monitor.exchange().await;
     monitor.state.with(|state| {
@@ -270,6 +290,11 @@ impl Entry for AlertRule {
             );
         }
         self.check().map(|()| self)
+    }
+
+    fn own_metric(&self) -> Option<&str> {
+        let query = self.metric.as_ref().filter(|it| !self.is_disabled && !it.is_received())?;
+        Some(&query.name)
     }
 }
 

@@ -56,6 +56,11 @@ impl Samples {
         self.taken_at = Some(now);
     }
 
+    /// The metrics that have series.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
+        self.metrics.keys()
+    }
+
     /// The series of a metric with their values, or with their increase within a window. Counters begin at 0.
     pub(crate) fn read(
         &self,
@@ -71,7 +76,7 @@ impl Samples {
 }
 
 /// All series. Of histograms they are count and sum.
-fn flatten(families: &[MetricFamily]) -> impl Iterator<Item = (String, Labels, f64)> {
+pub(crate) fn flatten(families: &[MetricFamily]) -> impl Iterator<Item = (String, Labels, f64)> {
     let metrics = families.iter().flat_map(|it| it.get_metric().iter().map(move |of| (it, of)));
     metrics.flat_map(|(family, metric)| {
         let values = match family.get_field_type() {

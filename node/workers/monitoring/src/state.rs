@@ -103,6 +103,11 @@ impl<T: PartialEq> Table<T> {
         self.0.get(name)?.1.as_ref()
     }
 
+    /// When a name was last written.
+    pub(crate) fn written_at(&self, name: &str) -> Option<Time> {
+        Some(self.0.get(name)?.0)
+    }
+
     /// Sets or deletes a value. The write wins over the known one, whatever the clocks say.
     pub(crate) fn set(&mut self, name: &str, value: Option<T>, now: Time) {
         if self.get(name) != value.as_ref() {

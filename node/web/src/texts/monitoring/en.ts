@@ -55,6 +55,7 @@ export const en = {
   silenced: 'silenced',
   silence: 'Silence',
   custom: 'custom',
+  noSeries: 'matches no series',
   disabled: 'disabled',
   test: 'Send a test',
   sent: 'Sent.',

@@ -56,6 +56,7 @@ export const ko: Texts = {
   silenced: '음소거됨',
   silence: '음소거',
   custom: '사용자 정의',
+  noSeries: '일치하는 시계열 없음',
   disabled: '꺼짐',
   test: '테스트 보내기',
   sent: '보냈습니다.',

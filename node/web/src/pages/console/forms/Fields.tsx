@@ -7,7 +7,8 @@ import { type Field, parse, print, type Values, valuesOf } from './shape';
 
 /** By the path of a field, such as `rules.percent`: its label, a hint, and the button that adds to a list. */
 export type Labels = Record<string, string[]>;
-type Shared = { labels: Labels; choices: Record<string, string[]>; folded: string[] };
+/** `suggestions` are by the path of a field too. Unlike with `choices`, other values can be typed. */
+type Shared = { labels: Labels; choices: Record<string, string[]>; suggestions: Labels; folded: string[] };
 type Props<Value> = Shared & { field: Field; value: Value; onChange: (value: unknown) => void };
 type FieldsProps = Shared & { fields: Field[]; values: Values; onChange: (values: Values) => void };
 
@@ -64,8 +65,9 @@ const Controls = ({ fields, values, onChange, ...shared }: FieldsProps) =>
     return <Single key={name} {...props} value={value} />;
   });
 
-const Single = ({ field, value, onChange, labels, choices }: Props<unknown>) => {
+const Single = ({ field, value, onChange, labels, choices, suggestions }: Props<unknown>) => {
   const [id, [label, hint], own] = [useId(), labels[field.name]!, choices[field.name]];
+  const suggested = suggestions[field.name];
   const [text, setText] = useState(() => print(field, value));
   const onInput = ({ currentTarget: it }: { currentTarget: Pick<HTMLInputElement, 'value' | 'setCustomValidity'> }) => {
     setText(it.value);
@@ -101,7 +103,14 @@ const Single = ({ field, value, onChange, labels, choices }: Props<unknown>) => 
       ) : field.isList || field.kind === 'map' || field.fields.length || MULTILINE.includes(field.name) ? (
         <textarea {...typed} rows={3} />
       ) : (
-        <input {...typed} {...INPUTS[field.kind]} />
+        <input {...typed} {...INPUTS[field.kind]} list={suggested && `${id}-list`} />
+      )}
+      {suggested && (
+        <datalist id={`${id}-list`}>
+          {suggested.map((it) => (
+            <option key={it} value={it} />
+          ))}
+        </datalist>
       )}
       {hint && <small id={`${id}-hint`}>{hint}</small>}
     </div>
@@ -158,6 +167,7 @@ const Group = ({ field, value, onChange, ...shared }: Props<Values | undefined>)
         <Fields
           {...shared}
           labels={within(shared.labels, field)}
+          suggestions={within(shared.suggestions, field)}
           fields={field.fields}
           values={valuesOf(field.fields, value)}
           onChange={onChange}

@@ -28,6 +28,8 @@ type Props<Reply> = {
   /** Fields that do not apply, and are not sent. */
   omitted?: (values: Values) => string[];
   choices?: (values: Values) => Record<string, string[]>;
+  /** Values that are offered while one types, by the path of a field. */
+  suggestions?: Labels;
   /** What has to be typed first. */
   confirmation?: string;
   /** Shown below the fields. */
@@ -110,7 +112,7 @@ function Form<Reply>(props: FormProps<Reply>) {
   return (
     <form class="form" onSubmit={onSubmit}>
       {said.text && <p>{said.text}</p>}
-      <Fields {...shared} fields={asked} folded={advanced} />
+      <Fields {...shared} suggestions={props.suggestions ?? {}} fields={asked} folded={advanced} />
       {confirmation && (
         <label class="field">
           {texts.value.form.confirm(confirmation)}

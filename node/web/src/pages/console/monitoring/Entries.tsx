@@ -27,6 +27,7 @@ const [SILENCE, RECEIVER, RULE] = [
   '/v2/operator/alert-rules/{name}',
 ] as const;
 const SILENCE_MS = 2 * 3_600_000;
+const METRICS_PERIOD_MS = 15_000; // Nodes sample as often.
 const ADVANCED = {
   silences: ['starts_at'],
   'alert-receivers': [
@@ -187,10 +188,15 @@ export const Receivers = () => {
   );
 };
 
+const readMetrics = () => readAll<Schemas['AlertMetric']>((it) => call('get', '/v2/operator/alert-metrics', it));
+
 export const Rules = () => {
   const said = texts.value;
   const { value, error, again } = useWatched('rules', () => call('get', '/v2/operator/alert-rules', polling()));
-  const form = formOf('alert-rules', again);
+  // A change of the rules changes which of them match.
+  const metrics = useWatched(JSON.stringify(value.value), readMetrics, METRICS_PERIOD_MS).value.value ?? [];
+  const unmatched = metrics.flatMap((it) => it.rules_without_series);
+  const form = { ...formOf('alert-rules', again), suggestions: { 'metric.name': metrics.map((it) => it.name) } };
   const rows = value.value?.items.map(({ name, rule, expr, is_built_in: isBuiltIn, is_custom: isCustom }) => {
     const remove = () => call('delete', RULE, named(name)).then(again);
     const bound = rule.above == null ? `< ${rule.below}` : `> ${rule.above}`;
@@ -201,6 +207,7 @@ export const Rules = () => {
           {name}
           {isCustom && <span class="paused">{said.custom}</span>}
           {rule.is_disabled && <span class="paused">{said.disabled}</span>}
+          {!isBuiltIn && unmatched.includes(name) && <span class="paused">{said.noSeries}</span>}
         </>
       ),
       condition: <code>{expr ?? `logs ${JSON.stringify(rule.logs)} ${bound}`}</code>,
