@@ -49,7 +49,8 @@ pub(crate) async fn layer(
         && !claims.iter().any(|it| (it.recognises)(&head));
     let request = Request::from_parts(head, body);
     let routes = |request| divert(gateway, claims, request, next);
-    cors(&gateway.origins, request, |request| admit(gateway, remote, request, is_console, routes)).await
+    cors(&gateway.origins, request, |request| admit(gateway, remote, request, is_console, routes))
+        .await
 }
 
 /// Lets a request through if it is within its limits, and finishes its answer.

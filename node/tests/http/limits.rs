@@ -147,7 +147,9 @@ async fn no_rule_counts_nothing_or_locks_the_operator_out() {
         assert_eq!(set(route, "account").await.status, 204, "{route}");
     }
     until(&rig, &ask("GET /v1/me"), 429).await;
-    for path in ["console", "console/limits", "assets/a.js", "v2/openapi.json", "v2/operator/whoami"] {
+    for path in
+        ["console", "console/limits", "assets/a.js", "v2/openapi.json", "v2/operator/whoami"]
+    {
         assert_ne!(rig.send(ask(&format!("GET /{path}"))).await.status, 429, "{path}");
     }
 }

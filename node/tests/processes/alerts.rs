@@ -79,7 +79,8 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
 #[test]
 fn a_drained_node_that_is_off_costs_no_majority() {
     let runtime = Runtime::new().expect("a runtime");
-    let cluster = Cluster::with("alerts-drained", 2, &[("MONITORING", "{interval_seconds = 1}")]);
+    let settings = [("MONITORING", "{interval_seconds = 1}"), ("COPIES", "1")];
+    let cluster = Cluster::with("alerts-drained", 2, &settings);
     // As in the console, nobody tells the cluster that the drain is complete.
     cluster.operate(&["drain", "n2", "--no-wait"]);
     wait_until("the node is empty", || {
@@ -98,6 +99,8 @@ fn a_drained_node_that_is_off_costs_no_majority() {
     until_active("NodeDown");
     operate(&runtime, &cluster, "n1", "PUT /v1/operator/alert-rules/Majority", Some(rule));
     until_active("Majority");
+    // No other node knows of its blobs, so this needs the record that it was empty.
+    cluster.operate(&["remove", "n2"]);
 }
 
 #[test]

@@ -46,7 +46,8 @@ mod evaluation {
         ];
         for (values, expected) in cases {
             let variants = values.as_array().unwrap().iter().zip(["a", "b"]);
-            let variants: Vec<_> = variants.map(|(it, name)| json!({ "name": name, "value": it })).collect();
+            let variants: Vec<_> =
+                variants.map(|(it, name)| json!({ "name": name, "value": it })).collect();
             let flag = json!({ "key": "a", "variants": variants, "default_variant": "a", "is_disabled": true });
             let flag: SetFlag = from_value(flag).unwrap();
             let found = flag.evaluate(&EvaluationContext::default());

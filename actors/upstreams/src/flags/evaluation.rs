@@ -69,7 +69,10 @@ impl SetFlag {
     fn disabled_variant(&self) -> Option<&FlagVariant> {
         let default = self.variants.iter().find(|it| it.name == self.default_variant);
         let off = || self.variants.iter().find(|it| it.value.text() == "false");
-        default.filter(|it| it.value.text() != "true").or_else(off).filter(|_| self.targeting.is_none())
+        default
+            .filter(|it| it.value.text() != "true")
+            .or_else(off)
+            .filter(|_| self.targeting.is_none())
     }
 
     fn apply_rules(&self, context: &EvaluationContext) -> Evaluation<'_> {

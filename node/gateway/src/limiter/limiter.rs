@@ -129,7 +129,9 @@ impl Limiter {
     /// Whether a rule counts the requests to a target by account.
     pub(crate) fn counts_accounts(&self, Target { method, path, .. }: Target<'_>) -> bool {
         let is_counting = |it: &SetLimit| {
-            it.mode != Mode::Off && it.by.contains(&Part::Account) && it.concerns(method, &as_documented(path))
+            it.mode != Mode::Off
+                && it.by.contains(&Part::Account)
+                && it.concerns(method, &as_documented(path))
         };
         self.0.rules.with(|rules| rules.iter().any(|it| is_counting(&it.wide)))
     }

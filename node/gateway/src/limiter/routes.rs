@@ -65,7 +65,9 @@ impl KnownRoutes {
             return Ok(counted);
         }
         if !free.is_empty() {
-            return Err(format!("`{text}` is never limited, so that a wrong rule can be corrected."));
+            return Err(format!(
+                "`{text}` is never limited, so that a wrong rule can be corrected."
+            ));
         }
 
         let method = text.strip_suffix(path).unwrap_or_default();
@@ -82,7 +84,8 @@ impl KnownRoutes {
         if !["/v1/", "/v2/"].iter().any(|it| path.starts_with(it)) {
             return Ok(Vec::new());
         }
-        let nearest = nearest(&text, all().map(|it| if method.is_empty() { path_of(it) } else { it }));
+        let nearest =
+            nearest(&text, all().map(|it| if method.is_empty() { path_of(it) } else { it }));
         Err(format!("`{text}` is no route. The nearest one is `{nearest}`."))
     }
 }
@@ -125,10 +128,15 @@ impl Gateway {
     /// Says in a sentence which route of a rule would not be counted.
     fn check_routes(&self, rule: &SetLimit) -> Result<(), String> {
         // They also name routes that only some settings turn on.
-        let built_in: Vec<_> = [defaults(), safe_rules()].concat().into_iter().flat_map(|it| it.routes).collect();
+        let built_in: Vec<_> =
+            [defaults(), safe_rules()].concat().into_iter().flat_map(|it| it.routes).collect();
         let lacks_subject = |route: &&str| {
-            let is_it = |it: &Endpoint| route.split_once(' ') == Some((it.route.method.name(), it.route.path));
-            self.endpoints.values().any(|it| is_it(it) && rule.by.iter().any(|part| lacks(it, *part)))
+            let is_it = |it: &Endpoint| {
+                route.split_once(' ') == Some((it.route.method.name(), it.route.path))
+            };
+            self.endpoints
+                .values()
+                .any(|it| is_it(it) && rule.by.iter().any(|part| lacks(it, *part)))
         };
         for pattern in &rule.routes {
             let routes = match self.known_routes.resolve(pattern) {
@@ -136,7 +144,9 @@ impl Gateway {
                 routes => routes?,
             };
             if !routes.is_empty() && routes.iter().all(lacks_subject) {
-                return Err(format!("Requests to `{pattern}` lack the account or the field `handle` that `by` names."));
+                return Err(format!(
+                    "Requests to `{pattern}` lack the account or the field `handle` that `by` names."
+                ));
             }
         }
         rule.costs.iter().try_for_each(|it| self.known_routes.resolve(&it.route).map(drop))
@@ -153,7 +163,9 @@ impl fmt::Debug for KnownRoutes {
 fn lacks(endpoint: &Endpoint, part: Part) -> bool {
     match part {
         Part::Account => endpoint.route.access == Access::Operator,
-        Part::Handle => endpoint.is_part("handle") || !endpoint.fields.properties.contains_key("handle"),
+        Part::Handle => {
+            endpoint.is_part("handle") || !endpoint.fields.properties.contains_key("handle")
+        }
         Part::Address | Part::Token | Part::Route => false,
     }
 }

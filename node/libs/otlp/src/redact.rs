@@ -57,7 +57,9 @@ static BARE_PASSWORD: LazyLock<Regex> =
 
 /// Where such a password ends, which may have spaces: with its line, with the text that quotes it, or at the next name.
 static PASSWORD_END: LazyLock<Regex> = LazyLock::new(|| {
-    regex(r#"[\r\n]|\\[nr"']|</|["'](?:\W|$)|[\s,;&]+(?:[(\[{]*["'<]|--\w|[\w.\[\]%-]+(?:[ \t]*=|:))"#)
+    regex(
+        r#"[\r\n]|\\[nr"']|</|["'](?:\W|$)|[\s,;&]+(?:[(\[{]*["'<]|--\w|[\w.\[\]%-]+(?:[ \t]*=|:))"#,
+    )
 });
 
 /// One group takes part in each match, and is the secret.

@@ -123,7 +123,8 @@ mod tests {
     #[test]
     fn too_few_copies_are_never_well() {
         let (nodes, shards) = ([1, 2, 3].map(node), [0, META.0].map(shard));
-        let cases = [((2, 3), "2 copies"), ((1, 3), "1 copy"), ((1, 1), "1 copy"), ((3, 5), "3 copies")];
+        let cases =
+            [((2, 3), "2 copies"), ((1, 3), "1 copy"), ((1, 1), "1 copy"), ((3, 5), "3 copies")];
         for (copies, words) in cases {
             let Health { level, sentence } = health(&nodes, &shards, DataCopies::new(copies));
             assert_eq!(level, Level::Degraded, "{sentence}");
@@ -191,7 +192,10 @@ mod tests {
         for (change, level, sentence) in cases {
             let (mut nodes, mut shards) = ([1, 2, 3].map(node), [0, 1, META.0].map(shard));
             change(&mut nodes, &mut shards);
-            assert_eq!(health(&nodes, &shards, DataCopies::new((3, 3))), Health { level, sentence });
+            assert_eq!(
+                health(&nodes, &shards, DataCopies::new((3, 3))),
+                Health { level, sentence }
+            );
         }
         let mut many = [1, 2, 3, 4, 5, 6].map(node);
         many[1..].iter_mut().for_each(|it| it.status.is_there = false);

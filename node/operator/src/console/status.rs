@@ -236,7 +236,8 @@ pub(super) mod tests {
         let cluster = long(NAME_BYTES_MAX);
         // Room for the figures of parts.
         let parts = [("parts", long(4_096).into())].into();
-        let status = ClusterStatus { cluster, node: 1, health, copies, totals, parts, nodes, shards };
+        let status =
+            ClusterStatus { cluster, node: 1, health, copies, totals, parts, nodes, shards };
         let text = serde_json::to_string(&status).expect("it is plain data");
         assert!(text.len() < 1024 * 1024, "{} bytes", text.len());
     }

@@ -75,7 +75,8 @@ impl Alert {
     pub(crate) fn new(rule: &str, labels: Labels) -> Self {
         let (severity, summary, value, active_at, cleared_at, notified) = Default::default();
         let (rule, state) = (rule.to_owned(), AlertState::Resolved);
-        let (notified_at, former_severities, undelivered, rule_set_at, changed_at) = Default::default();
+        let (notified_at, former_severities, undelivered, rule_set_at, changed_at) =
+            Default::default();
         Self {
             rule,
             labels,
@@ -138,7 +139,9 @@ impl Alert {
                 self.summary.clone_from(&rule.summary);
                 (self.value, self.cleared_at) = (value, None);
             }
-            (Observation::Clear(_), AlertState::Pending) if is_unsent && self.undelivered.is_empty() => {
+            (Observation::Clear(_), AlertState::Pending)
+                if is_unsent && self.undelivered.is_empty() =>
+            {
                 return None;
             }
             (Observation::Clear(keep_firing_seconds), AlertState::Pending | AlertState::Firing) => {

@@ -214,7 +214,8 @@ fn observe(state: &mut State, (name, rule): (&str, &AlertRule), values: &Values<
             Some(_) | None => Observation::Clear(rule.keep_firing_seconds),
         };
         if !has_vanished {
-            alert.rule_set_at = set_at.filter(|_| present.contains(&labels) && breached.contains_key(&labels));
+            alert.rule_set_at =
+                set_at.filter(|_| present.contains(&labels) && breached.contains_key(&labels));
         }
         room -= usize::from(is_resolved && matches!(seen, Observation::Breached(..)));
         state.alerts.set(&alert.key(), alert.step(seen, now), now);
@@ -350,13 +351,22 @@ mod tests {
             ("otel_a_total", "above = -1\nabsent = false", false),
         ];
         for (metric, fields, goes_on) in cases {
-            let text = format!("summary = 'A.'\nmetric = {{ name = '{metric}', by = ['host'] }}\n{fields}");
-            let (mut state, mut rule): (_, AlertRule) = (State::default(), toml::from_str(&text).unwrap());
+            let text = format!(
+                "summary = 'A.'\nmetric = {{ name = '{metric}', by = ['host'] }}\n{fields}"
+            );
+            let (mut state, mut rule): (_, AlertRule) =
+                (State::default(), toml::from_str(&text).unwrap());
             let mut fires = |rule: &AlertRule, hosts: &[&str], second| {
                 let groups = hosts.iter().map(|it| (host(it), 0.0)).collect();
                 state.rules.set("A", Some(rule.clone()), Time(second));
-                observe(&mut state, ("A", rule), &Values { groups, ..Values::default() }, Time(second));
-                state.alerts.get(&Alert::new("A", host("a")).key()).unwrap().state == AlertState::Firing
+                observe(
+                    &mut state,
+                    ("A", rule),
+                    &Values { groups, ..Values::default() },
+                    Time(second),
+                );
+                state.alerts.get(&Alert::new("A", host("a")).key()).unwrap().state
+                    == AlertState::Firing
             };
             assert!(fires(&rule, &["a", "b"], 1), "{text}");
             assert_eq!(fires(&rule, &["b"], 2), goes_on, "{text}");

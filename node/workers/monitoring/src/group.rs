@@ -57,7 +57,8 @@ impl Notification {
 
     /// Notes in its alerts that the receiver was away, where it does not know that they fire.
     pub(crate) fn mark_failed(&self, state: &mut State, now: Time) {
-        let is_news = |it: &&Alert| it.state == AlertState::Firing && !it.notified.contains(&self.name);
+        let is_news =
+            |it: &&Alert| it.state == AlertState::Firing && !it.notified.contains(&self.name);
         for sent in self.alerts.iter().filter(is_news) {
             let mut alert = state.alerts.get(&sent.key()).expect("it was just read").clone();
             alert.undelivered.insert(self.name.clone());

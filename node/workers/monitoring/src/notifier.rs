@@ -86,7 +86,13 @@ impl Notifier {
         let done = due.into_iter().zip(results).map(|(it, result)| {
             let Err(why) = result else { return (it, true) };
             tracing::warn!(receiver = it.name, rule = it.alerts[0].rule, %why, "alert not sent");
-            (it, !matches!(why, NotSent::Later { .. } | NotSent::Held(_) | NotSent::Misconfigured(_)))
+            (
+                it,
+                !matches!(
+                    why,
+                    NotSent::Later { .. } | NotSent::Held(_) | NotSent::Misconfigured(_)
+                ),
+            )
         });
         done.collect()
     }

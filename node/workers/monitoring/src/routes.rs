@@ -132,10 +132,19 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
         })
         .collect()
     });
-    let summary = "Lists the metrics that alerting rules can name, with the rules that match no series.";
+    let summary =
+        "Lists the metrics that alerting rules can name, with the rules that match no series.";
     let page = Page::json("ListAlertMetrics", "/v1/operator/alert-metrics", summary);
-    list(node, monitor, ("metrics", page), |monitor, _| async move { catalog::list(&monitor).await });
-    node.permit(ALERTS.metrics(), &["ListAlertMetrics", "ListAlertRules", "ListAlerts", "ListSilences"]);
+    list(
+        node,
+        monitor,
+        ("metrics", page),
+        |monitor, _| async move { catalog::list(&monitor).await },
+    );
+    node.permit(
+        ALERTS.metrics(),
+        &["ListAlertMetrics", "ListAlertRules", "ListAlerts", "ListSilences"],
+    );
     // The address of a receiver is a secret.
     node.permit(ALERTS, &["ListAlertReceivers", "TestAlertReceiver"]);
     add_changes(node, monitor);

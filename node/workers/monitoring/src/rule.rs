@@ -192,8 +192,10 @@ impl AlertRule {
     /// Whether an alert goes on when its series vanish. A gauge of another program ends when that is down, which is no
     /// recovery; one of roost ends with the queue, shard or certificate that it measures.
     pub(crate) fn outlasts_series(&self) -> bool {
-        let is_gauge = |it: &MetricQuery| it.is_received() && !is_counter(&it.name) && it.quantile.is_none();
-        self.fires_when_absent() || (self.absent.is_none() && self.metric.as_ref().is_some_and(is_gauge))
+        let is_gauge =
+            |it: &MetricQuery| it.is_received() && !is_counter(&it.name) && it.quantile.is_none();
+        self.fires_when_absent()
+            || (self.absent.is_none() && self.metric.as_ref().is_some_and(is_gauge))
     }
 
     /// Whether nodes of release 3 would refuse or misread it.
