@@ -117,6 +117,8 @@ mod tests {
     use super::super::status::tests::{node, shard};
     use super::*;
 
+    const ENOUGH: DataCopies = DataCopies { kept: 3, wanted: 3, is_short: false };
+
     /// A change of a cluster that is well.
     type Change = fn(&mut [NodeLine], &mut [ShardLine]);
 
@@ -192,14 +194,11 @@ mod tests {
         for (change, level, sentence) in cases {
             let (mut nodes, mut shards) = ([1, 2, 3].map(node), [0, 1, META.0].map(shard));
             change(&mut nodes, &mut shards);
-            assert_eq!(
-                health(&nodes, &shards, DataCopies::new((3, 3))),
-                Health { level, sentence }
-            );
+            assert_eq!(health(&nodes, &shards, ENOUGH), Health { level, sentence });
         }
         let mut many = [1, 2, 3, 4, 5, 6].map(node);
         many[1..].iter_mut().for_each(|it| it.status.is_there = false);
-        let said = health(&many, &[], DataCopies::new((3, 3))).sentence;
+        let said = health(&many, &[], ENOUGH).sentence;
         assert_eq!(
             said,
             "1 of 6 nodes (n2, n3, n4 and 2 more are away), all 0 shards led, largest lag 0"
