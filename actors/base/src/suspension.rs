@@ -13,10 +13,10 @@ use crate::accounts::api::UserId;
 pub const SWEEP_SINCE: Release = Release(4);
 
 /// Rows in a page of a sweep. A post with all its tags is 31 messages, and a command sends 1,024 at most.
-const PAGE_ROWS: usize = 32;
+pub const PAGE_ROWS: usize = 32;
 
 /// Pause between two pages, so that a sweep of a large account leaves time for requests.
-const PAGE_PAUSE: Duration = Duration::from_millis(15);
+pub const PAGE_PAUSE: Duration = Duration::from_millis(15);
 
 /// The progress of a pass over a table, from the largest key down.
 #[data]

@@ -205,6 +205,8 @@ named! {
         BlockForgotten,
         /// A post for followers is shown to everyone.
         FollowersPostShown,
+        /// The public posts of a locked account stay public.
+        LockIgnored,
         /// A post is shown across a block.
         BlockedReadsPost,
         /// A post that was taken down stays readable.

@@ -17,6 +17,7 @@ pub use crate::accounts::handle::{
     Confirm, FindHolder, FindOwner, HandleOwner, Lapse, ReleaseHandle, Reserve,
 };
 pub use crate::accounts::handle_name::HandleName;
+pub use crate::accounts::lock::{AnnounceLock, LockChanged};
 pub use crate::accounts::log_in::LoggedIn;
 pub use crate::accounts::password::{PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, Password};
 pub use crate::accounts::profile::{
@@ -92,6 +93,7 @@ contract! {
             22: RemoveSecondFactor -> (),
             #[frees_space]
             30: RejectAccount -> (),
+            50: AnnounceLock -> (),
             31: PatchProfile -> UserProfile | PutProfileError,
             32: OpenExternal -> (),
             #[frees_space]
@@ -175,6 +177,7 @@ event! {
     AccountClosed "accounts.closed"
     PasswordChanged "accounts.password_changed"
     SessionsEnded "accounts.sessions_ended"
+    LockChanged "accounts.lock_changed"
     StandingChanged "accounts.standing_changed"
     AccountCustomChanged "accounts.custom_changed"
     AccountNameChanged "accounts.name_changed"

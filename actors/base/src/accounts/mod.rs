@@ -7,7 +7,7 @@
 //! - [`api`]: contract of accounts, with all `refusals`, [handles](handle_name) and [tokens](token)
 //! - `password`: normal form and length of passwords
 //! - `reserved`: handles that cannot be registered; `reserved_list`: those that operators add
-//! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text` and `unlocking`; `handle`: the entities
+//! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text` and `lock`; `handle`: the entities
 //! - `standing`, `second_factor` with [`totp`], and `admission`: what a session needs besides the password
 //! - `sessions`: short sessions and rotation; [`own_session`]: refresh and log-out
 //! - `external`, [`external_users`]: accounts under an application's own ids
@@ -30,6 +30,7 @@ pub mod external_users;
 mod handle;
 mod handle_change;
 pub mod handle_name;
+mod lock;
 pub mod log_in;
 pub mod manage_second_factor;
 pub mod me;
@@ -51,7 +52,6 @@ mod sessions;
 mod standing;
 pub mod token;
 pub mod totp;
-mod unlocking;
 pub mod users;
 #[cfg(feature = "simulated")]
 pub mod workload;

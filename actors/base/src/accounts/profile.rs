@@ -9,7 +9,7 @@ use crate::accounts::profile_text::{check_line, check_paragraphs, check_url};
 use crate::accounts::refusals::PutProfileError;
 use crate::accounts::released::{NameRowV1, PatchProfileV1, UserProfileV1};
 use crate::accounts::standing::standing;
-use crate::accounts::unlocking::accept_follow_requests;
+use crate::accounts::lock::lock_changed;
 use crate::custom::Custom;
 use crate::released::RELEASE_5;
 use crate::version::{field, is_outdated};
@@ -200,8 +200,8 @@ impl Handle<PutProfile> for Account {
         announce_name(display_name.as_deref(), avatar, cx);
         let NameRow { is_locked: was_locked, banner, custom, .. } =
             cx.get::<Names>(&()).unwrap_or_default();
-        if was_locked && !is_locked {
-            accept_follow_requests(cx);
+        if was_locked != is_locked {
+            lock_changed(is_locked, cx);
         }
         cx.put::<Names>(&(), &NameRow { display_name, avatar, banner, is_locked, custom });
         let trim = |ProfileLink { label, url }| ProfileLink {

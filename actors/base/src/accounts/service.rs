@@ -5,7 +5,7 @@ use entity::{Method, Permission, Route, Service};
 
 use crate::accounts::api::{
     AccountClosed, AccountCustomChanged, AccountNameChanged, AccountOpened, AddReservedHandle,
-    EndSession, FindOwner, HandleChanged, ListReservedHandles, PasswordChanged, ReadExternalId,
+    EndSession, FindOwner, HandleChanged, ListReservedHandles, LockChanged, PasswordChanged, ReadExternalId,
     ReadProfile, ReadSecondFactor, RemoveReservedHandle, SessionsEnded, StandingChanged,
 };
 use crate::accounts::change_handle::PutHandle;
@@ -50,6 +50,7 @@ pub fn service() -> Service {
         .publishes::<AccountClosed>()
         .publishes::<PasswordChanged>()
         .publishes::<SessionsEnded>()
+        .publishes::<LockChanged>()
         .publishes::<StandingChanged>()
         .publishes::<AccountCustomChanged>()
         .publishes::<AccountNameChanged>()

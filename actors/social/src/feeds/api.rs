@@ -31,6 +31,7 @@ contract! {
             10: DeliverShare -> (),
             #[frees_space]
             11: ForgetAuthors -> (),
+            12: DeliverEdit -> (),
         }
         queries {
             1: Page -> FeedPage,
@@ -50,6 +51,7 @@ contract! {
             5: ListAgain -> (),
             6: SpreadWithdrawn -> () | SpreadError,
             7: SpreadShare -> () | SpreadError,
+            8: SpreadEdit -> () | SpreadError,
         }
         queries {
             1: Backlog -> BacklogSize,
@@ -142,6 +144,15 @@ pub struct DeliverShare {
 /// Tells the connected clients of the feed that a post which was delivered is deleted. A repeat tells it again.
 #[data]
 pub struct Withdraw {
+    /// Who published it.
+    pub author: UserId,
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Tells the connected clients of the feed that a post was edited.
+#[data]
+pub struct DeliverEdit {
     /// Who published it.
     pub author: UserId,
     /// Which post.
@@ -353,6 +364,13 @@ pub struct SpreadShare {
 /// Tells the feeds of all followers that a post is deleted, page by page, after what came before it.
 #[data]
 pub struct SpreadWithdrawn {
+    /// Which post of the author.
+    pub post: PostId,
+}
+
+/// Tells the feeds of all followers that a post was edited, page by page, after what came before it.
+#[data]
+pub struct SpreadEdit {
     /// Which post of the author.
     pub post: PostId,
 }

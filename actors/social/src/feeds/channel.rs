@@ -12,13 +12,13 @@ use crate::feeds::feed::{FeedItem, Pushed};
 use crate::feeds::home_item::HomeItem;
 use crate::feeds::hydrate::Hydrated;
 use crate::feeds::merge::Candidate;
-use crate::posts::api::{PostId, PostRef, PostView, has_private};
+use crate::posts::api::{PostId, PostRef, PostView, current_posts, has_private};
 
 /// The channel `feed:USER`.
 #[derive(Debug)]
 pub enum FeedChannel {}
 
-/// What has come into a feed, or left it.
+/// What has come into a feed, changed, or left it.
 #[data]
 pub enum FeedEvent {
     /// A post has come.
@@ -30,6 +30,8 @@ pub enum FeedEvent {
         /// Who had published it.
         author: UserId,
     },
+    /// A post was edited. It may be older than all that the client shows.
+    Edited(Box<HomeItem>),
 }
 
 impl Channel for FeedChannel {
@@ -53,15 +55,23 @@ impl Channel for FeedChannel {
         readers: &[Id],
         cx: &mut Operating<'_>,
     ) -> Result<Vec<Id>, Stop> {
+        if has_edits(items) {
+            return Ok(readers.to_vec());
+        }
         let unknown = items.iter().filter(|it| matches!(it, FeedItem::Post { body: None, .. }));
         Ok(if has_private(&posts(unknown), cx)? { readers.to_vec() } else { Vec::new() })
     }
 }
 
-/// The posts and shares that have come with some items.
+/// Whether one of some items is an edit. The read cache may not know yet that it has narrowed the audience.
+fn has_edits(items: &[FeedItem]) -> bool {
+    items.iter().any(|it| matches!(it, FeedItem::Edited { .. }))
+}
+
+/// The posts and shares that have come or changed with some items.
 pub(super) fn posts<'a>(items: impl Iterator<Item = &'a FeedItem>) -> Vec<PostRef> {
     let posts = items.filter_map(|it| match *it {
-        FeedItem::Post { author, post, .. } => Some(PostRef { author, post }),
+        FeedItem::Post { author, post, .. } | FeedItem::Edited { author, post } => Some(PostRef { author, post }),
         FeedItem::Withdrawn { .. } => None,
     });
     posts.collect()
@@ -79,6 +89,16 @@ pub(crate) fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<Fee
         candidates.push(Candidate { author: *author, post: *post });
         known.extend(body.clone().map(|body| PostView::new(*post, body)));
     }
+    // The read cache may still have the text from before an edit.
+    let edited = posts(items.iter().filter(|it| matches!(it, FeedItem::Edited { .. })));
+    let mut current = current_posts(&edited, cx)?;
+    candidates.retain(|it| edited.iter().all(|edit| edit.post != it.post));
+    for PostRef { author, post } in edited.into_iter().filter(|it| !hidden.contains(&it.author)) {
+        if let Some(view) = current.remove(&post) {
+            candidates.push(Candidate { author, post });
+            known.push(view);
+        }
+    }
     let mut hydrated = Hydrated::knowing(known.into_iter());
     hydrated.add(&candidates, cx)?;
     let posts: BTreeMap<PostId, HomeItem> =
@@ -86,6 +106,10 @@ pub(crate) fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<Fee
     let shown = items.iter().map(|it| match *it {
         FeedItem::Post { author, post, .. } => match posts.get(&post) {
             Some(item) => FeedEvent::Post(Box::new(item.clone())),
+            None => FeedEvent::Withdrawn { post, author },
+        },
+        FeedItem::Edited { author, post } => match posts.get(&post) {
+            Some(item) => FeedEvent::Edited(Box::new(item.clone())),
             None => FeedEvent::Withdrawn { post, author },
         },
         FeedItem::Withdrawn { author, post } => FeedEvent::Withdrawn { post, author },

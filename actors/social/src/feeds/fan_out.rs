@@ -5,9 +5,9 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::feeds::api::{
-    AnnouncePulled, AuthorPulled, Backlog, BacklogSize, Deliver, DeliverShare, FanOuts, FeedId,
+    AnnouncePulled, AuthorPulled, Backlog, BacklogSize, Deliver, DeliverEdit, DeliverShare, FanOuts, FeedId,
     FollowersPage, FollowersPageError, LISTING_RETRY, ListAgain, ListingRefused, Spread,
-    SpreadError, SpreadShare, SpreadWithdrawn, TASKS_MAX, Withdraw,
+    SpreadEdit, SpreadError, SpreadShare, SpreadWithdrawn, TASKS_MAX, Withdraw,
 };
 use crate::posts::api::{AuthorId, ListFollowers, PostId};
 
@@ -67,6 +67,11 @@ pub enum Task {
         /// Which one.
         post: PostId,
     },
+    /// That a post was edited. Since release 5.
+    Edit {
+        /// Which one.
+        post: PostId,
+    },
 }
 
 impl Handle<Spread> for FanOut {
@@ -94,6 +99,12 @@ impl Handle<SpreadWithdrawn> for FanOut {
         cx: &mut Context<'_, Self>,
     ) -> Result<(), SpreadError> {
         self.add(Task::Withdraw { post: spread.post }, cx)
+    }
+}
+
+impl Handle<SpreadEdit> for FanOut {
+    fn handle(&mut self, spread: SpreadEdit, cx: &mut Context<'_, Self>) -> Result<(), SpreadError> {
+        self.add(Task::Edit { post: spread.post }, cx)
     }
 }
 
@@ -203,6 +214,7 @@ fn notify(
             Some(of) => cx.send_many(feeds, &DeliverShare { author, post, of }),
         },
         Task::Withdraw { post } => cx.send_many(feeds, &Withdraw { author, post }),
+        Task::Edit { post } => cx.send_many(feeds, &DeliverEdit { author, post }),
         Task::AnnouncePulled => cx.send_many(feeds, &AuthorPulled { author }),
     }
 }

@@ -7,7 +7,7 @@ use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, Table, Upgrade, data};
 
 use crate::feeds::api::{
-    AuthorPulled, Deliver, DeliverShare, EXAMINED_MAX, FeedEntry, FeedId, FeedPage, Feeds,
+    AuthorPulled, Deliver, DeliverEdit, DeliverShare, EXAMINED_MAX, FeedEntry, FeedId, FeedPage, Feeds,
     ITEMS_MAX, PULLED_AUTHORS_MAX, Page, PulledAuthorList, PulledAuthors, Withdraw,
 };
 use crate::feeds::gaps::{self, GapEnds, Gaps, TakenIn};
@@ -85,6 +85,13 @@ pub enum FeedItem {
         /// Which post.
         post: PostId,
     },
+    /// Its author has edited a post. Since release 5.
+    Edited {
+        /// Who.
+        author: UserId,
+        /// Which post.
+        post: PostId,
+    },
 }
 
 /// [`FeedItem`] without a text.
@@ -118,6 +125,7 @@ impl Upgrade<FeedItemV1> for FeedItem {
         match *self {
             Self::Post { author, post, .. } => FeedItemV1::Post { author, post },
             Self::Withdrawn { author, post } => FeedItemV1::Withdrawn { author, post },
+            Self::Edited { author, post } => FeedItemV1::Post { author, post },
         }
     }
 }
@@ -183,6 +191,17 @@ impl Handle<Withdraw> for Feed {
     }
 }
 
+impl Handle<DeliverEdit> for Feed {
+    fn handle(&mut self, edit: DeliverEdit, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let DeliverEdit { author, post } = edit;
+        if !self.hides(author, cx) {
+            let offset = cx.append::<Pushed>(&FeedItem::Edited { author, post });
+            note_arrival(offset, cx);
+        }
+        Ok(())
+    }
+}
+
 impl Handle<AuthorPulled> for Feed {
     fn handle(&mut self, told: AuthorPulled, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         cx.put::<PulledFrom>(&told.author, &());
@@ -234,7 +253,7 @@ impl FeedItem {
     fn post(self, offset: Offset) -> Option<FeedEntry> {
         match self {
             Self::Post { author, post, .. } => Some(FeedEntry { offset, author, post }),
-            Self::Withdrawn { .. } => None,
+            Self::Withdrawn { .. } | Self::Edited { .. } => None,
         }
     }
 }

@@ -122,6 +122,7 @@ impl Reading {
             FeedItem::Withdrawn { post, .. } => {
                 self.withdrawn.insert(post);
             }
+            FeedItem::Edited { .. } => {}
             FeedItem::Post { author, post, .. } => {
                 let is_wanted = post < self.before && !self.withdrawn.contains(&post);
                 let shown = || is_shown(author, view);
@@ -139,7 +140,7 @@ pub(super) fn position(item: Offset, pulled: PostId, view: &Context<'_, Feed>) -
     let items = view.read::<Pushed>(item, READ_ITEMS).into_iter();
     let pushed = items.filter_map(|(_, item)| match item {
         FeedItem::Post { author, post, .. } => is_shown(author, view).then_some(post),
-        FeedItem::Withdrawn { .. } => None,
+        FeedItem::Withdrawn { .. } | FeedItem::Edited { .. } => None,
     });
     let pulled = Some(pulled).filter(|it| *it != PostId::MIN);
     pushed.take(1).chain(pulled).min().unwrap_or(PostId::MAX)

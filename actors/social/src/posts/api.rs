@@ -16,17 +16,18 @@ pub use crate::posts::attach::NewAttachment;
 pub use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
 pub use crate::posts::attachment_pages::{AttachmentsPage, PageAttachments, PostAttachments};
 pub use crate::posts::backfill::{MeasureGap, PostIds, PostIdsPage};
-pub use crate::posts::card::{PostCard, cards, current_cards, look_up_for_feed};
-pub use crate::posts::edit::ChangePost;
+pub use crate::posts::card::{PostCard, cards, current_cards, current_posts, look_up_for_feed};
+pub use crate::posts::edit::{ChangePost, NarrowPost};
 pub use crate::posts::events::{
-    PostCommented, PostDeleted, PostEdited, PostMentioned, PostPublished, PostRestored,
+    PostCommented, PostDeleted, PostEdited, PostMentioned, PostNarrowed, PostPublished, PostRestored,
     PostTakenDown,
 };
 pub use crate::posts::followers::{FindFollowers, FollowerList};
 pub use crate::posts::index::{
-    BucketId, FindAuthor, INDEX_SINCE, IndexPosts, IndexedPage, NoteAuthor, NoteIndexedSlots,
+    AreLocksAnnounced, NoteLocksAnnounced, BucketId, FindAuthor, INDEX_SINCE, IndexPosts, IndexedPage, NoteAuthor, NoteIndexedSlots,
     ReadIndexedSlots,
 };
+pub use crate::posts::lock::{SetLocked, SweepLock};
 pub use crate::posts::new_post::{PublishWithCustom, mentioned};
 pub use crate::posts::pins::{Pin, Pinned, Unpin};
 pub use crate::posts::read::ExportPosts;
@@ -37,7 +38,7 @@ use crate::posts::released::{FoundV2, PostViewV2, PostsPageV2};
 pub use crate::posts::settings::{PublicFeed, PullAboveFollowers};
 pub use crate::posts::shares::{AddShare, RemoveShare};
 pub use crate::posts::suspension::{MarkFollower, SetSuspended, SweepAuthor};
-pub use crate::posts::tag::{BarTag, ReadUsage, TagUsage, USAGE_AUTHORS_MAX};
+pub use crate::posts::tag::{AddToTag, BarTag, ReadUsage, RemoveFromTag, TaggedPage, TaggedPosts, TagUsage, USAGE_AUTHORS_MAX};
 pub use crate::posts::take_down::{
     InspectPost, InspectPosts, InspectedPost, RestorePost, TakeDownPost,
 };
@@ -64,6 +65,7 @@ contract! {
             12: PublishWithCustom -> Published | PublishError,
             13: ChangePost -> PostView | PublishError,
             14: IndexPosts -> IndexedPage,
+            15: NarrowPost -> PostView | PublishError,
             #[frees_space]
             20: RemoveAll -> (),
             30: MeasureGap -> (),
@@ -72,6 +74,8 @@ contract! {
             42: SetSuspended -> (),
             43: SweepAuthor -> (),
             44: MarkFollower -> (),
+            45: SetLocked -> (),
+            46: SweepLock -> (),
         }
         queries {
             1: Lookup -> Found | LookupError,
@@ -98,10 +102,12 @@ contract! {
             #[frees_space]
             1: NoteAuthor -> (),
             2: NoteIndexedSlots -> (),
+            3: NoteLocksAnnounced -> (),
         }
         queries {
             1: FindAuthor -> PostRef | FindAuthorError,
             2: ReadIndexedSlots -> u32,
+            3: AreLocksAnnounced -> bool,
         }
     }
 
@@ -301,39 +307,6 @@ pub struct Revision {
     /// When it was written.
     #[schemars(extend("x-v2" = "created_at"))]
     pub written_at: Time,
-}
-
-/// Adds a post to a hashtag. A repeat changes nothing.
-#[data]
-pub struct AddToTag {
-    /// Which post.
-    pub of: PostRef,
-}
-
-/// Removes a post from a hashtag. A repeat changes nothing.
-#[data]
-pub struct RemoveFromTag {
-    /// Which post.
-    pub post: PostId,
-}
-
-/// Asks for the posts with the hashtag, newest first.
-#[data]
-pub struct TaggedPosts {
-    /// Begins with the first post older than this one, with the newest when not given.
-    pub before: Option<PostId>,
-    /// Most posts wanted: 1 to 100, 20 when not given.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
-/// Some of the posts with a hashtag.
-#[data]
-pub struct TaggedPage {
-    /// Newest first, at most as many as wanted.
-    pub posts: Vec<PostRef>,
-    /// Where to go on (`before`), when there are more.
-    pub next: Option<PostId>,
 }
 
 /// Adds a follower, who gets every post from now on. A repeat changes nothing.

@@ -9,7 +9,7 @@ use crate::polls::api::PollId;
 #[data]
 #[derive(Copy, Default)]
 pub enum Visibility {
-    /// Everyone.
+    /// Everyone. While their account is locked, such posts are shown as posts for followers.
     #[default]
     Public,
     /// Followers of the author, and accounts that the text mentions.

@@ -9,7 +9,7 @@ use entity::{Command, Context, Entity, Handle, Never, Stream, Table, data};
 
 use crate::feeds::api::{
     AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, FanOutId, FanOuts, FeedId, Feeds,
-    FollowersPage, Spread, SpreadWithdrawn, Withdraw,
+    DeliverEdit, FollowersPage, Spread, SpreadEdit, SpreadWithdrawn, Withdraw,
 };
 use crate::posts::api::{
     AddFollower, Authors, Delete, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX, ListFollowers,
@@ -20,6 +20,7 @@ use crate::posts::api::{
 use crate::posts::edit::{Newcomers, Revisions, forget_revisions, notify_mentioned, retag};
 use crate::posts::file_uses;
 use crate::posts::index::note_author;
+use crate::posts::lock::{Locked, is_locked};
 use crate::posts::notices::withdraw_notices;
 use crate::posts::pins::Pins;
 use crate::posts::post::Post;
@@ -61,6 +62,7 @@ impl Entity for Author {
         Rows<Suspension>,
         Rows<Marked>,
         Rows<MarkedCount>,
+        Rows<Locked>,
     );
 }
 
@@ -256,7 +258,7 @@ impl Author {
         }
 
         let (author, post) = (cx.key().0, PostId(cx.id()));
-        let (reply_to, row) = (publish.reply_to, publish.row(custom));
+        let (reply_to, row) = (publish.reply_to, publish.row(custom).under_lock(is_locked(cx)));
         let is_in_feeds = row.is_in_feeds(author);
         self.store(post, &row, cx);
         if is_in_feeds && row.is_public() {
@@ -343,16 +345,33 @@ impl Author {
         }
     }
 
-    /// Takes a post out of the author's feed, and out of those of followers. A pulled one is in none of theirs.
+    /// Takes a post out of the author's feed, and out of those of followers.
     pub(super) fn withdraw(&self, author: UserId, post: PostId, cx: &mut Context<'_, Self>) {
-        cx.send(&FeedId(author), &Withdraw { author, post });
+        self.follow_up(post, &Withdraw { author, post }, &SpreadWithdrawn { post }, cx);
+    }
+
+    /// Tells the author's feed, and those of followers, that a post was edited.
+    pub(super) fn deliver_edit(&self, post: PostId, cx: &mut Context<'_, Self>) {
+        self.follow_up(post, &DeliverEdit { author: cx.key().0, post }, &SpreadEdit { post }, cx);
+    }
+
+    /// Sends a change of a post to the feeds that it was brought into. A pulled one is in none of the followers'.
+    fn follow_up(
+        &self,
+        post: PostId,
+        change: &impl Command<Kind = Feeds>,
+        spread: &impl Command<Kind = FanOuts>,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let author = cx.key().0;
+        cx.send(&FeedId(author), change);
         if cx.get::<PulledPosts>(&post).is_some() {
             return;
         }
         match self.reach(cx) {
-            Reach::Inline => notify(&Withdraw { author, post }, cx),
+            Reach::Inline => notify(change, cx),
             // Behind its delivery, which may still be under way.
-            Reach::Spread | Reach::Pull => cx.send(&FanOutId(author), &SpreadWithdrawn { post }),
+            Reach::Spread | Reach::Pull => cx.send(&FanOutId(author), spread),
         }
     }
 
@@ -385,7 +404,7 @@ impl Author {
 }
 
 /// The public feed, if there is one and a post belongs there.
-fn public_feed(post: &Post, cx: &Context<'_, Author>) -> Option<FeedId> {
+pub(super) fn public_feed(post: &Post, cx: &Context<'_, Author>) -> Option<FeedId> {
     (post.is_public() && cx.setting::<PublicFeed>() == 1).then_some(FeedId::PUBLIC)
 }
 

@@ -71,8 +71,20 @@ pub fn cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<PostCard>,
 ///
 /// [`Stop::Suspended`]
 pub fn current_cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<PostCard>, Stop> {
+    make_cards(posts, current_posts(posts, cx)?, cx)
+}
+
+/// As [`look_up`], but past the read cache.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn current_posts(
+    posts: &[PostRef],
+    cx: &mut Operating<'_>,
+) -> Result<BTreeMap<PostId, PostView>, Stop> {
     let found = by_id(cx.ask_many(lookups(posts))?);
-    make_cards(posts, Reader::of(cx).permitted(posts, found, cx)?, cx)
+    Reader::of(cx).permitted(posts, found, cx)
 }
 
 pub(super) fn make_cards(

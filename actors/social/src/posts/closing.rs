@@ -5,7 +5,8 @@ use entity::{Context, Handle, Never};
 
 use crate::follows::api::{FollowerId, Unfollow};
 use crate::posts::api::{Delete, PostId, RemoveAll, RemoveFollower, RemoveShare};
-use crate::posts::{Archive, Author, CommentArchive, Followers, SharedPosts, TakenDown};
+use crate::posts::lock::is_locked;
+use crate::posts::{Archive, Author, CommentArchive, Followers, Locked, SharedPosts, TakenDown};
 
 /// Most followers or shares removed by one command: each is told to several entities.
 const PAGE: usize = 50;
@@ -34,6 +35,9 @@ impl Handle<RemoveAll> for Author {
         }
 
         let had_some = !followers.is_empty() || !posts.is_empty() || !shares.is_empty();
+        if !had_some && all.is_last && is_locked(cx) {
+            cx.remove::<Locked>(&());
+        }
         go_on(had_some, all.is_last, |is_last| RemoveAll { is_last }, cx);
         Ok(())
     }

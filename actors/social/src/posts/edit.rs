@@ -4,16 +4,20 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
+use base::released::RELEASE_5;
 use entity::route::present;
 use entity::{Answer, Caller, Context, Handle, Table, data};
 use markup::{mentions, tags};
 
+use crate::feeds::api::{DeliverEdit, Withdraw};
 use crate::posts::api::{
     AddToTag, EDITS_MAX, EditPost, History, MENTIONS_MAX, Mention, PostEdited, PostHistory, PostId,
-    PostMentioned, PostRef, PostView, PublishError, PublishPost, RemoveFromTag, Revision,
+    PostMentioned, PostNarrowed, PostRef, PostView, PublishError, PublishPost, RemoveFromTag, Revision,
     UnknownPostError, Visibility,
 };
-use crate::posts::author::{Archive, Author, CommentArchive, Followers, PostChange, Posted};
+use crate::posts::author::{Archive, Author, CommentArchive, Followers, PostChange, Posted, public_feed};
+use crate::posts::lock::is_locked;
+use crate::posts::pins::Pins;
 use crate::posts::notices::reword_notices;
 use crate::posts::post::{Details, Post};
 use crate::posts::released::check_release;
@@ -71,6 +75,17 @@ pub struct ChangePost {
     pub custom: Option<Option<Custom>>,
 }
 
+/// Changes a post as [`ChangePost`] does, and gives it a smaller audience. A repeat changes nothing.
+#[data]
+pub struct NarrowPost {
+    /// What else changes.
+    pub change: ChangePost,
+    /// Who may read it from now on.
+    pub visibility: Visibility,
+    /// The author whom it answers, who stays a reader.
+    pub answered: Option<Mention>,
+}
+
 impl Handle<EditPost> for Author {
     fn handle(&mut self, edit: EditPost, cx: &mut Context<'_, Self>) -> Result<(), PublishError> {
         let EditPost { post, body, warning, mentions } = edit;
@@ -85,39 +100,109 @@ impl Handle<ChangePost> for Author {
         change: ChangePost,
         cx: &mut Context<'_, Self>,
     ) -> Result<PostView, PublishError> {
-        let (author, post) = (cx.key().0, change.post);
+        let post = change.post;
         let before = stored(post, cx).ok_or(PublishError::Unknown)?;
         let row = before.changed(change, cx)?;
-        if row == before {
-            return Ok(row.view(post));
+        Ok(self.replace(post, &before, row, cx))
+    }
+}
+
+impl Handle<NarrowPost> for Author {
+    fn handle(
+        &mut self,
+        narrow: NarrowPost,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<PostView, PublishError> {
+        let NarrowPost { change, visibility, answered } = narrow;
+        if cx.release() < RELEASE_5 {
+            return Err(PublishError::NotFinalized);
+        }
+        let post = change.post;
+        let before = stored(post, cx).ok_or(PublishError::Unknown)?;
+        if visibility.at_most(before.visibility()) != visibility {
+            return Err(PublishError::AudienceWidened);
         }
 
-        let is_in_feeds = before.is_in_feeds(author);
+        let mut row = before.changed(change, cx)?;
+        if visibility != row.visibility() {
+            let details = row.details.get_or_insert_default();
+            details.visibility = visibility;
+            let is_new = |it: &Mention| details.mentions.iter().all(|known| known.user != it.user);
+            if let Some(answered) = answered.filter(is_new) {
+                details.mentions.truncate(MENTIONS_MAX - 1);
+                details.mentions.push(answered);
+            }
+        }
+        Ok(self.replace(post, &before, row, cx))
+    }
+}
+
+impl Author {
+    /// Stores a changed post, and tells all that show it.
+    fn replace(
+        &mut self,
+        post: PostId,
+        before: &Post,
+        row: Post,
+        cx: &mut Context<'_, Self>,
+    ) -> PostView {
+        let (author, is_unchanged) = (cx.key().0, row == *before);
+        // What a locked account writes stays with its followers when it is unlocked.
+        let row = row.under_lock(is_locked(cx));
+        if is_unchanged {
+            return row.view(post);
+        }
+
         if row.edits() > before.edits() {
             cx.put::<Revisions>(&(post, before.edits()), &before.clone().revision(post));
         }
-        if is_in_feeds {
+        if row.is_in_feeds(author) {
             cx.put::<Archive>(&post, &row);
         } else {
             cx.put::<CommentArchive>(&post, &row);
         }
-        if is_in_feeds && row.is_public() {
-            cx.append::<Posted>(&PostChange::Edited { author, post });
+        if before.is_in_feeds(author) {
+            self.update_feeds(post, before, &row, cx);
         }
 
         let known: BTreeSet<UserId> = before.mentioned().into_iter().collect();
         let mut users = row.mentioned();
         users.retain(|it| !known.contains(it));
-        note_newcomers(post, &users, &row, cx);
+        // Public posts do not note since when they mention whom.
+        let newcomers = if before.is_public() { row.mentioned() } else { users.clone() };
+        note_newcomers(post, &newcomers, &row, cx);
         notify_mentioned(PostRef { author, post }, users, &row, cx);
-        reword_notices(post, &before, &row, cx);
+        reword_notices(post, before, &row, cx);
         retag(PostRef { author, post }, before.public_body(), row.public_body(), cx);
         let view = row.view(post);
+        if view.visibility != before.visibility() {
+            cx.publish(&PostNarrowed { author, post, visibility: view.visibility });
+        }
         if view.visibility == Visibility::Public {
             let (body, custom) = (view.body.clone(), view.custom.clone());
             cx.publish(&PostEdited { author, post, body, custom });
         }
-        Ok(view)
+        view
+    }
+
+    /// Tells feeds of the change of a post that they have. Channels show it as withdrawn to those who have lost it.
+    fn update_feeds(&mut self, post: PostId, before: &Post, row: &Post, cx: &mut Context<'_, Self>) {
+        let author = cx.key().0;
+        if before.is_public() {
+            cx.append::<Posted>(&PostChange::Edited { author, post });
+        }
+        if !row.is_public() {
+            cx.send_many(public_feed(before, cx), &Withdraw { author, post });
+        }
+        if !row.is_in_feeds(author) {
+            self.post_count -= 1;
+            cx.remove::<Archive>(&post);
+            cx.remove::<Pins>(&post);
+            self.withdraw_for_good(post, cx);
+        } else if cx.release() >= RELEASE_5 {
+            cx.send_many(public_feed(row, cx), &DeliverEdit { author, post });
+            self.deliver_edit(post, cx);
+        }
     }
 }
 
@@ -139,10 +224,13 @@ fn hidden_revisions(post: PostId, row: &Post, view: &Context<'_, Author>) -> usi
     let Caller::Account(reader) = *view.caller() else { return 0 };
     let reader = UserId(reader);
     let is_follower = view.get::<Followers>(&reader).is_some();
-    let needs_no_mention =
-        reader == view.key().0 || row.visibility().admits(reader, &[], is_follower);
+    let visibility = row.visibility().at_most(Visibility::widest(is_locked(view)));
+    let needs_no_mention = reader == view.key().0 || visibility.admits(reader, &[], is_follower);
     if needs_no_mention || probe::mutant!(RevisionsUnchecked) {
         return 0;
+    }
+    if row.is_public() {
+        return row.edits() as usize;
     }
     let added = view.get::<Newcomers>(&post).unwrap_or_default().readers;
     added.iter().find(|it| it.user == reader).map_or(0, |it| it.since_edit as usize)
@@ -150,7 +238,7 @@ fn hidden_revisions(post: PostId, row: &Post, view: &Context<'_, Author>) -> usi
 
 /// Notes the readers that the latest edit has added to a post that is not public, and forgets those that it has removed.
 fn note_newcomers(post: PostId, users: &[UserId], row: &Post, cx: &mut Context<'_, Author>) {
-    if row.is_public() || users.is_empty() {
+    if row.is_public() || users.is_empty() || row.edits() == 0 {
         return;
     }
     let (mentioned, mut added) = (row.mentioned(), cx.get::<Newcomers>(&post).unwrap_or_default());
@@ -230,7 +318,7 @@ impl Post {
         self.details.as_ref().map_or(0, |it| it.edits)
     }
 
-    /// The post after a change. Who may read it stays as it is.
+    /// The post after a change of its texts or custom fields.
     fn changed(&self, change: ChangePost, cx: &Context<'_, Author>) -> Result<Self, PublishError> {
         let mut details = self.details.as_deref().cloned().unwrap_or_default();
         let body = change.body.unwrap_or_else(|| self.body.clone());

@@ -6,7 +6,7 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::BlockedError;
 use crate::posts::api::{
-    AuthorId, BODY_CHARS_MAX, EditPost, PostId, PostRef, PublishError, Reader, WARNING_CHARS_MAX,
+    AuthorId, BODY_CHARS_MAX, EditPost, PostId, PostRef, PostView, PublishError, Reader, WARNING_CHARS_MAX,
     read_post,
 };
 use crate::posts::new_post::mentioned;
@@ -42,8 +42,8 @@ impl Operation for EditOwnPost {
     }
 }
 
-/// Refuses to edit what could not be published now: a block or a removal may have come since.
-pub(super) fn check_editable(own: PostRef, cx: &mut Operating<'_>) -> Result<(), Stop> {
+/// Refuses to edit what could not be published now: a block or a removal may have come since. Returns the post.
+pub(super) fn check_editable(own: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
     let own = read_post(own, cx)?;
     for of in own.reply_to.into_iter().chain(own.quote) {
         let mut reader = Reader::of(cx);
@@ -56,5 +56,5 @@ pub(super) fn check_editable(own: PostRef, cx: &mut Operating<'_>) -> Result<(),
     if let Some(answered) = own.reply_to {
         check_root(answered, cx)?;
     }
-    Ok(())
+    Ok(own)
 }

@@ -15,6 +15,7 @@ event! {
     PostCommented "posts.commented"
     PostMentioned "posts.mentioned"
     PostEdited "posts.edited"
+    PostNarrowed "posts.narrowed"
     PostTakenDown "posts.taken_down"
     PostRestored "posts.restored"
 }
@@ -64,6 +65,17 @@ pub struct PostDeleted {
     pub author: UserId,
     /// The post.
     pub post: PostId,
+}
+
+/// An edit has given a post a smaller audience.
+#[data]
+pub struct PostNarrowed {
+    /// Who has published it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+    /// Who may read it from now on.
+    pub visibility: Visibility,
 }
 
 /// A moderator has hidden a post. It may be restored, or deleted.

@@ -84,6 +84,20 @@ pub struct ReadIndexedSlots {
     pub shard: u32,
 }
 
+/// Notes that the backfill has announced the locked accounts of a shard.
+#[data]
+pub struct NoteLocksAnnounced {
+    /// Of which shard.
+    pub shard: u32,
+}
+
+/// Asks whether the backfill has announced the locked accounts of a shard.
+#[data]
+pub struct AreLocksAnnounced {
+    /// Of which shard.
+    pub shard: u32,
+}
+
 /// One bucket of the index.
 #[data]
 #[derive(Default)]
@@ -91,7 +105,7 @@ pub(super) struct Bucket {}
 
 impl Entity for Bucket {
     type Kind = Buckets;
-    type Tables = (Rows<PostAuthors>, Rows<IndexedSlots>);
+    type Tables = (Rows<PostAuthors>, Rows<IndexedSlots>, Rows<AnnouncedLocks>);
 }
 
 /// The author of each post that is not deleted.
@@ -112,6 +126,16 @@ impl Table for IndexedSlots {
     const TAG: u8 = 2;
     type Key = u32;
     type Row = u32;
+}
+
+/// The shards whose locked accounts the backfill has announced.
+pub(super) enum AnnouncedLocks {}
+
+impl Table for AnnouncedLocks {
+    const NAME: &'static str = "announced_locks";
+    const TAG: u8 = 3;
+    type Key = u32;
+    type Row = ();
 }
 
 impl Handle<NoteAuthor> for Bucket {
@@ -144,6 +168,19 @@ impl Handle<NoteIndexedSlots> for Bucket {
 impl Answer<ReadIndexedSlots> for Bucket {
     fn answer(&self, read: ReadIndexedSlots, cx: &Context<'_, Self>) -> Result<u32, Never> {
         Ok(cx.get::<IndexedSlots>(&read.shard).unwrap_or(0))
+    }
+}
+
+impl Handle<NoteLocksAnnounced> for Bucket {
+    fn handle(&mut self, note: NoteLocksAnnounced, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        cx.put::<AnnouncedLocks>(&note.shard, &());
+        Ok(())
+    }
+}
+
+impl Answer<AreLocksAnnounced> for Bucket {
+    fn answer(&self, asked: AreLocksAnnounced, cx: &Context<'_, Self>) -> Result<bool, Never> {
+        Ok(cx.get::<AnnouncedLocks>(&asked.shard).is_some())
     }
 }
 

@@ -21,7 +21,7 @@
 //! - [`new_post`], [`edit_own_post`], [`tag_posts`], [`user_comments`], [`user_counts`], [`user_pins`], [`user_post`],
 //!   [`user_posts`]: operations, on which the [`operations`] of `/v1/posts` build
 //! - `channel`: live channel of an author's posts
-//! - `suspension`: suspended accounts leave the counts
+//! - `suspension`: suspended accounts leave the counts; `lock`: locked accounts are private
 //! - [`service`]: service definition, with `settings`
 //! - `workload` and `audience_workload`: simulation workloads
 
@@ -43,6 +43,7 @@ mod events;
 mod file_uses;
 mod followers;
 mod index;
+mod lock;
 pub mod new_post;
 mod notices;
 pub mod operations;
@@ -71,6 +72,7 @@ pub mod workload;
 pub use author::{Archive, Author, CommentArchive, Followers, PostChange, Posted, PulledPosts};
 pub use channel::{PostEvent, PostsChannel};
 pub use edit::{AddedReaders, Newcomers, Revisions};
+pub use lock::Locked;
 pub use pins::Pins;
 pub use post::{Details, Post};
 pub use released::{

@@ -34,8 +34,8 @@ pub struct NewPost {
     /// What readers are told before they see the text: 1 to 200 characters.
     #[schemars(length(min = 1, max = WARNING_CHARS_MAX))]
     pub warning: Option<String>,
-    /// Who may read it; it stays so. When not given: as for the post that it answers, or else everyone. The author whom it
-    /// answers may always read it.
+    /// Who may read it. When not given: as for the post that it answers, or else everyone. A locked account writes for its
+    /// followers at most. The author whom it answers may always read it.
     pub visibility: Option<Visibility>,
     /// The post that it quotes, which has to be public.
     pub quote: Option<PostRef>,
@@ -90,6 +90,8 @@ impl NewPost {
             check_root(above, cx)?;
         }
         let visibility = visibility.or(answered.map(|it| it.visibility)).unwrap_or_default();
+        let is_locked = cx.ask(&author.0, &Profile {})?.is_ok_and(|it| it.is_locked);
+        let visibility = visibility.at_most(Visibility::widest(is_locked));
         let mentions = Vec::new();
         let post =
             PublishPost { body, reply_to, warning, mentions, visibility, quote, attachments };

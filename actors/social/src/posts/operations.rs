@@ -10,8 +10,8 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::BlockedError;
 use crate::posts::api::{
-    AuthorId, BODY_CHARS_MAX, ChangePost, FindAuthorError, PostCard, PostId, PostRef, PostsPage,
-    PublishError, UnknownPostError, WARNING_CHARS_MAX, mentioned, read_post,
+    AuthorId, BODY_CHARS_MAX, ChangePost, FindAuthorError, Mention, NarrowPost, PostCard, PostId, PostRef, PostsPage,
+    PublishError, UnknownPostError, Visibility, WARNING_CHARS_MAX, mentioned, read_post,
 };
 use crate::posts::card::make_cards;
 use crate::posts::edit_own_post::{EditOwnPost, check_editable};
@@ -52,6 +52,9 @@ pub struct UpdatePost {
     /// Replaces all of the application's own fields; `null` removes them.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
+    /// Who may read it from now on: the same readers, or fewer. What a locked account changes is for its followers at most.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub visibility: Option<Visibility>,
 }
 
 /// Lists the posts of a user, newest first.
@@ -127,13 +130,23 @@ impl Operation for UpdatePost {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
-        let (Self { post, body, warning, custom }, author) = (self.clone(), UserId(cx.account()?));
-        check_editable(PostRef { author, post }, cx)?;
+        let Self { post, body, warning, custom, visibility } = self.clone();
+        let author = UserId(cx.account()?);
+        let own = check_editable(PostRef { author, post }, cx)?;
         check_write(WriteKind::PostEdit, self, cx)?;
         let (profile, engagement) = (profile(author, cx)?, engagement_of(post, cx)?);
         let mentions = mentioned(body.as_deref().unwrap_or_default(), cx)?;
         let change = ChangePost { post, body, mentions, warning, custom };
-        let view = call_new(&AuthorId(author), &change, PublishError::NotFinalized, cx)?;
+        let view = if let Some(visibility) = visibility {
+            let answered = own.reply_to.filter(|it| it.author != author);
+            let answered = cx.ask_many(answered.map(|it| (it.author, Profile {})))?.pop();
+            let answered = answered.and_then(Result::ok);
+            let answered = answered.map(|it| Mention { user: it.user, handle: it.handle });
+            let narrow = NarrowPost { change, visibility, answered };
+            call_new(&AuthorId(author), &narrow, PublishError::NotFinalized, cx)?
+        } else {
+            call_new(&AuthorId(author), &change, PublishError::NotFinalized, cx)?
+        };
         Ok(PostCard::new(view, profile, engagement))
     }
 }

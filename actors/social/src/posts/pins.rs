@@ -5,6 +5,7 @@ use entity::{Answer, Context, Handle, Never, Table, data};
 
 use crate::posts::api::{PINS_MAX, PinError, PostId, PostsPage};
 use crate::posts::author::{Archive, Author};
+use crate::posts::lock::viewer;
 
 /// Pins a post: the author's page shows it first. A repeat changes nothing.
 #[data]
@@ -64,7 +65,7 @@ impl Answer<Pinned> for Author {
     fn answer(&self, _: Pinned, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
         let pins =
             view.scan_all::<Pins>(PINS_MAX).into_iter().rev().filter(|_| !is_suspended(view));
-        let posts = pins.filter_map(|(it, ())| Some(view.get::<Archive>(&it)?.view(it))).collect();
-        Ok(PostsPage { posts, next: None })
+        let posts = pins.filter_map(|(it, ())| Some((it, view.get::<Archive>(&it)?)));
+        Ok(PostsPage { posts: posts.map(viewer(view)).collect(), next: None })
     }
 }

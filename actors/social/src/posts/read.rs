@@ -9,6 +9,7 @@ use crate::posts::api::{
     Posts, PostsPage, Pulled, PulledPage, ReadPost, TEXTS_BYTES_MAX, UnknownPostError,
 };
 use crate::posts::author::{Archive, Author, CommentArchive, PulledPosts};
+use crate::posts::lock::viewer;
 use crate::posts::post::Post;
 use crate::posts::shares::read_share;
 use crate::posts::take_down::{TakenDown, stored};
@@ -49,7 +50,9 @@ impl Answer<Lookup> for Author {
             return Err(LookupError::Count { count: count as u64 });
         }
         let is_shown = !is_suspended(view);
-        let read = |post| read(post, view).or_else(|| read_share(post, view));
+        let shown = viewer(view);
+        let own = |post| stored(post, view).map(|row| shown((post, row)));
+        let read = |post| own(post).or_else(|| read_share(post, view));
         let posts = lookup.posts.into_iter().map(|post| read(post).filter(|_| is_shown));
         Ok(Found { posts: posts.collect() })
     }
@@ -61,7 +64,8 @@ impl Answer<ReadPost> for Author {
         wanted: ReadPost,
         view: &Context<'_, Self>,
     ) -> Result<PostView, UnknownPostError> {
-        read(wanted.post, view).filter(|_| !is_suspended(view)).ok_or(UnknownPostError::Unknown)
+        let row = stored(wanted.post, view).filter(|_| !is_suspended(view));
+        Ok(viewer(view)((wanted.post, row.ok_or(UnknownPostError::Unknown)?)))
     }
 }
 
@@ -105,8 +109,7 @@ fn newest<T: Table<Key = PostId, Row = Post>>(
     let rows = view.scan_back::<T>(&before.unwrap_or(PostId::MAX), limit.items() + 1);
     let items_max = limit.items().min(fitting(&rows));
     let (rows, next) = page(rows, items_max);
-    let posts = rows.into_iter().map(|(post, row)| row.view(post)).collect();
-    PostsPage { posts, next }
+    PostsPage { posts: rows.into_iter().map(viewer(view)).collect(), next }
 }
 
 /// How many rows, from the first one on, have texts that fit into one answer.
@@ -117,8 +120,4 @@ fn fitting(rows: &[(PostId, Post)]) -> usize {
         bytes <= TEXTS_BYTES_MAX
     };
     rows.iter().take_while(fits).count()
-}
-
-fn read(post: PostId, view: &Context<'_, Author>) -> Option<PostView> {
-    stored(post, view).map(|row| row.view(post))
 }

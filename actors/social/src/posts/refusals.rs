@@ -23,6 +23,7 @@ refusals! {
         NotPublic => 409 "post_not_public" "The post is not public: it cannot be quoted.",
         PictureCount { count: u64 } => 422 "post_picture_count" "{count} pictures and videos are attached; attach 1 to {PICTURES_MAX}, all in one list.",
         NoPicture => 409 "post_no_picture" "A file is no picture or video that can be shown, or it is still being processed; look at its state.",
+        AudienceWidened => 409 "post_audience_widened" "An edit can only narrow who reads a post; publish a new one for more readers.",
     }
 
     /// Why a post is not pinned.

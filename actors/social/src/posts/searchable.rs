@@ -5,11 +5,11 @@ use entity::Table;
 use entity::search::{Document, Related, Searchable};
 
 use crate::posts::api::{Attachment, AuthorId, Authors, PostId, TagName, tags};
-use crate::posts::{Barred, Post, Tag, Tagged};
+use crate::posts::{Barred, Locked, Post, Tag, Tagged};
 
 /// The posts of a table, unless their author is suspended.
 pub(super) fn posts<T: Table<Key = PostId, Row = Post>>() -> Searchable {
-    Searchable::rows::<Authors, T>(post).reads::<Suspension>()
+    Searchable::rows::<Authors, T>(post).reads::<Suspension>().reads::<Locked>()
 }
 
 /// The hashtags of public posts, each dated by its latest one.
@@ -21,6 +21,7 @@ fn post(AuthorId(author): AuthorId, id: PostId, row: Post, related: &Related) ->
     if related.last::<Suspension>().is_some() {
         return None;
     }
+    let row = row.under_lock(related.last::<Locked>().is_some());
     let details = row.details.unwrap_or_default();
     let files = details.attachments.iter().flat_map(|it| match it {
         Attachment::Files(files) => &files[..],

@@ -1,14 +1,14 @@
 //! Service definition of posts: entities, events, routes, channels, and settings.
 
-use base::accounts::api::{AccountClosed, Standing, StandingChanged};
+use base::accounts::api::{AccountClosed, LockChanged, Standing, StandingChanged};
 use entity::route::Of;
 use entity::{Method, Route, Service};
 
 use crate::follows::api::{UserFollowed, UserUnfollowed};
 use crate::posts::api::{
     AddFollower, AddShare, AuthorId, Delete, Pin, PostCommented, PostDeleted, PostEdited,
-    PostMentioned, PostPublished, PostRef, PostRestored, PostTakenDown, PublicFeed,
-    PullAboveFollowers, RemoveAll, RemoveFollower, RemoveShare, SetSuspended, Unpin,
+    PostMentioned, PostNarrowed, PostPublished, PostRef, PostRestored, PostTakenDown, PublicFeed,
+    PullAboveFollowers, RemoveAll, RemoveFollower, RemoveShare, SetLocked, SetSuspended, Unpin,
 };
 use crate::posts::edit_own_post::EditOwnPost;
 use crate::posts::index::Bucket;
@@ -39,6 +39,7 @@ pub fn service() -> Service {
         .publishes::<PostCommented>()
         .publishes::<PostMentioned>()
         .publishes::<PostEdited>()
+        .publishes::<PostNarrowed>()
         .publishes::<PostTakenDown>()
         .publishes::<PostRestored>()
         .on(|it: &UserFollowed| vec![(AuthorId(it.user), AddFollower { follower: it.follower })])
@@ -58,6 +59,7 @@ pub fn service() -> Service {
                 SetSuspended { is_suspended: it.standing == Standing::Suspended },
             )]
         })
+        .on(|it: &LockChanged| vec![(AuthorId(it.user), SetLocked { is_locked: it.is_locked })])
         .on(|it: &AccountClosed| vec![(AuthorId(it.user), RemoveAll { is_last: false })])
         .channel::<PostsChannel>()
         .setting::<PublicFeed>()

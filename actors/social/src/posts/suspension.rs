@@ -11,6 +11,7 @@ use crate::polls::api::{PollsterId, SweepVotes};
 use crate::posts::api::{PostId, PostRef};
 use crate::posts::author::{Archive, Author, CommentArchive, Followers};
 use crate::posts::edit::retag;
+use crate::posts::lock::is_locked;
 use crate::posts::post::Post;
 use crate::reactions::api::{NoteTakenDown, ReactorId, SweepReactions};
 
@@ -115,9 +116,10 @@ pub(super) fn begin_sweeps(cx: &mut Cx<'_>) {
 /// Tells the tags and threads of some posts whether they are hidden now.
 pub(super) fn spread(rows: &[(PostId, Post)], cx: &mut Cx<'_>) {
     let (author, is_hidden) = (cx.key().0, is_suspended(cx));
+    let is_untagged = is_hidden || is_locked(cx);
     for (post, row) in rows {
         let body = row.public_body();
-        let (before, now) = if is_hidden { (body, "") } else { ("", body) };
+        let (before, now) = if is_untagged { (body, "") } else { ("", body) };
         retag(PostRef { author, post: *post }, before, now, cx);
     }
     let comments = rows.iter().filter(|it| it.1.reply_to().is_some()).map(|it| it.0);

@@ -3,18 +3,51 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
-use base::page::page;
+use base::page::{PageLimit, page};
 use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
-use crate::posts::api::{AddToTag, PostId, PostRef, RemoveFromTag, TaggedPage, TaggedPosts, Tags};
+use crate::posts::api::{PostId, PostRef, Tags};
 
 /// Hours that [`TagUsage`] looks back. Older posts have no weight in trends.
 const USAGE_HOURS: usize = 72;
 
 /// Most authors that [`TagUsage`] names: trends ask for each whether it is suspended.
 pub const USAGE_AUTHORS_MAX: usize = 8;
+
+/// Adds a post to a hashtag. A repeat changes nothing.
+#[data]
+pub struct AddToTag {
+    /// Which post.
+    pub of: PostRef,
+}
+
+/// Removes a post from a hashtag. A repeat changes nothing.
+#[data]
+pub struct RemoveFromTag {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Asks for the posts with the hashtag, newest first.
+#[data]
+pub struct TaggedPosts {
+    /// Begins with the first post older than this one, with the newest when not given.
+    pub before: Option<PostId>,
+    /// Most posts wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of the posts with a hashtag.
+#[data]
+pub struct TaggedPage {
+    /// Newest first, at most as many as wanted.
+    pub posts: Vec<PostRef>,
+    /// Where to go on (`before`), when there are more.
+    pub next: Option<PostId>,
+}
 
 /// Bars the hashtag, or lifts the bar. A barred tag lists no posts, so it neither trends nor is suggested.
 #[data]

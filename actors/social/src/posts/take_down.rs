@@ -9,6 +9,7 @@ use crate::posts::api::{
 };
 use crate::posts::author::{Archive, Author, CommentArchive};
 use crate::posts::edit::retag;
+use crate::posts::lock::{is_locked, viewer};
 use crate::posts::notices::restore_notices;
 use crate::posts::pins::Pins;
 use crate::posts::post::Post;
@@ -105,6 +106,7 @@ impl Handle<RestorePost> for Author {
             return stored(post, cx).map(drop).ok_or(UnknownPostError::Unknown);
         };
 
+        let row = row.under_lock(is_locked(cx));
         retag(PostRef { author, post }, "", row.public_body(), cx);
         restore_notices(post, &row, cx);
         cx.publish(&PostRestored { author, post });
@@ -124,7 +126,7 @@ impl Answer<InspectPost> for Author {
         let taken_down = view.get::<TakenDown>(&inspect.post);
         let is_taken_down = taken_down.is_some();
         let row = taken_down.or_else(|| stored(inspect.post, view));
-        let post = row.ok_or(UnknownPostError::Unknown)?.view(inspect.post);
+        let post = viewer(view)((inspect.post, row.ok_or(UnknownPostError::Unknown)?));
         Ok(InspectedPost { post, is_taken_down })
     }
 }
@@ -137,7 +139,7 @@ impl Answer<InspectPosts> for Author {
         rows.extend(view.scan_back::<CommentArchive>(&before, limit + 1));
         rows.sort_by_key(|it| std::cmp::Reverse(it.0));
         let (rows, next) = page(rows, limit);
-        Ok(PostsPage { posts: rows.into_iter().map(|(post, row)| row.view(post)).collect(), next })
+        Ok(PostsPage { posts: rows.into_iter().map(viewer(view)).collect(), next })
     }
 }
 

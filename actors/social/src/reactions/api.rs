@@ -16,7 +16,7 @@ pub use crate::reactions::refusals::{
 pub use crate::reactions::suspension::{MarkReactor, SweepReactions};
 pub use crate::reactions::thread::{
     Authorship, FindAuthor, FindReacted, NoteTakenDown, Reacted, ReadPlace, RemoveFromThread,
-    RestoreNotice, Restrict, ThreadItem, ThreadPlace,
+    RestoreNotice, Restrict, ThreadItem, ThreadPlace, Unrestrict,
 };
 
 contract! {
@@ -42,6 +42,7 @@ contract! {
             #[frees_space]
             12: PlaceRestricted -> (),
             13: MarkReactor -> (),
+            14: Unrestrict -> (),
         }
         queries {
             1: CountReactions -> PostCounts,

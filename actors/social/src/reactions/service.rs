@@ -5,7 +5,7 @@ use entity::route::Of;
 use entity::{Method, Route, Service};
 
 use crate::posts::api::{
-    PostCommented, PostDeleted, PostPublished, PostRef, PostRestored, PostTakenDown, Visibility,
+    PostCommented, PostDeleted, PostNarrowed, PostPublished, PostRef, PostRestored, PostTakenDown, Visibility,
 };
 use crate::reactions::ancestors::Ancestors;
 use crate::reactions::api::{
@@ -39,6 +39,7 @@ pub fn service() -> Service {
                 vec![(it.post, Restrict { author: it.author })]
             }
         })
+        .on(|it: &PostNarrowed| vec![(it.post, Restrict { author: it.author })])
         .on(|it: &PostTakenDown| vec![(it.post, NoteTakenDown { is_taken_down: true })])
         .on(|it: &PostRestored| vec![(it.post, NoteTakenDown { is_taken_down: false })])
         .on(|it: &AccountClosed| vec![(ReactorId(it.user), UnreactAll { is_last: false })])

@@ -21,6 +21,10 @@ pub struct Restrict {
     pub author: UserId,
 }
 
+/// Undoes [`Restrict`], because the author's account was unlocked.
+#[data]
+pub struct Unrestrict {}
+
 /// Takes the comment out of its thread for good, because the author of a post above it wants that.
 #[data]
 pub struct RemoveFromThread {}
@@ -119,6 +123,16 @@ pub struct ThreadItem {
 impl Handle<Restrict> for ReactedPost {
     fn handle(&mut self, restrict: Restrict, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         self.limit(Limits { restricted_by: Some(restrict.author), ..limits(cx) }, cx);
+        if let Some(place) = self.place {
+            place.send(cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<Unrestrict> for ReactedPost {
+    fn handle(&mut self, _: Unrestrict, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        self.limit(Limits { restricted_by: None, ..limits(cx) }, cx);
         if let Some(place) = self.place {
             place.send(cx);
         }

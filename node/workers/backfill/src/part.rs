@@ -4,7 +4,7 @@ use base::released::RELEASE_5;
 use cluster::slots::ShardId;
 use config::{Config, SettingError};
 use entity::Release;
-use futures::future::join3;
+use futures::future::join4;
 use gateway::part::{Mount, OpenError, Part};
 use moderation::moderation::api::{AccountListId, IsBackfilled, NoteBackfilled};
 use operator::CredentialMigration;
@@ -16,6 +16,7 @@ use social::posts::api::INDEX_SINCE;
 use crate::accounts::list_accounts;
 use crate::attachments::record_attachments;
 use crate::credentials::move_acme_account;
+use crate::locks::announce_locks;
 use crate::posts::index_posts;
 use crate::topic::join_all_topic;
 
@@ -23,7 +24,7 @@ use crate::topic::join_all_topic;
 const RELEASE: Release = Release(3);
 
 /// Lists the accounts of earlier releases for moderators and broadcasts, records their attachments, indexes their posts,
-/// and moves their credentials.
+/// announces their locks, and moves their credentials.
 #[derive(Debug)]
 pub struct Backfill;
 
@@ -46,7 +47,8 @@ async fn watch(client: Client) {
         on_activation(&client, "post index", INDEX_SINCE, |shard| index_posts(&client, shard));
     let topic =
         on_activation(&client, "topic all", RELEASE_5, |shard| join_all_topic(&client, shard));
-    join3(accounts, posts, topic).await;
+    let locks = on_activation(&client, "locks", RELEASE_5, |shard| announce_locks(&client, shard));
+    join4(accounts, posts, topic, locks).await;
 }
 
 async fn backfill(client: &Client, shard: ShardId) -> Result<bool, ScanError> {

@@ -237,11 +237,13 @@ impl Court<'_> {
 
     /// Whether an item of a feed may be shown like this.
     fn may_show(&self, item: &FeedItem, shown: &Value, asked: Option<Time>) -> bool {
-        let (FeedItem::Post { author, post, .. } | FeedItem::Withdrawn { author, post }) = item;
+        let (FeedItem::Post { author, post, .. } | FeedItem::Withdrawn { author, post } | FeedItem::Edited { author, post }) = item;
         let gone = json!({ "withdrawn": { "post": post, "author": author } });
         let Some((body, written)) = self.found(item) else { return false };
         match item {
             FeedItem::Withdrawn { .. } => *shown == gone,
+            // These clients edit nothing.
+            FeedItem::Edited { .. } => false,
             FeedItem::Post { .. } if *shown == gone => written.deleted_from.is_some(),
             FeedItem::Post { .. } => {
                 may_be_there(written, asked) && self.is_shown(&shown["post"], body, written)
@@ -312,7 +314,7 @@ impl Court<'_> {
 
     /// The post that an item is of.
     fn found(&self, item: &FeedItem) -> Option<(&str, &Post)> {
-        let (FeedItem::Post { post, .. } | FeedItem::Withdrawn { post, .. }) = item;
+        let (FeedItem::Post { post, .. } | FeedItem::Withdrawn { post, .. } | FeedItem::Edited { post, .. }) = item;
         self.posts.get(&*post.to_string()).copied()
     }
 
@@ -328,7 +330,7 @@ impl Court<'_> {
 /// A post that has come into a feed, or has left it.
 fn delivered(item: &FeedItem) -> Change {
     match item {
-        FeedItem::Post { post, .. } => (post.to_string(), false),
+        FeedItem::Post { post, .. } | FeedItem::Edited { post, .. } => (post.to_string(), false),
         FeedItem::Withdrawn { post, .. } => (post.to_string(), true),
     }
 }
