@@ -14,6 +14,7 @@ mod interruptions;
 mod jobs;
 mod kind_ids;
 mod lifecycle;
+mod locks;
 mod moderation;
 mod notifications;
 mod own_users;

@@ -187,6 +187,25 @@ fn fresh_views_and_other_authors_rank_higher() {
 }
 
 #[test]
+fn the_views_of_suspended_accounts_do_not_rank() {
+    let world = &mut world(0, 1..20);
+    for (author, body, viewers) in [(2, "pushed", 10..15), (3, "read", 15..18)] {
+        let post = publish(world, author, body);
+        viewers.for_each(|viewer| see(world, viewer, &[post]));
+    }
+    for (standing, order) in
+        [(Standing::Suspended, ["read", "pushed"]), (Standing::Active, ["pushed", "read"])]
+    {
+        for viewer in 10..14 {
+            world.call(&user(viewer), &SetStanding { standing }).expect("it is there");
+        }
+        world.settle();
+        assert_eq!(posts(world, 1), order.map(|it| format!("{it} popular")));
+    }
+    assert_eq!(world.dead_letters, 0);
+}
+
+#[test]
 fn the_next_video_is_what_other_viewers_have_watched_next() {
     let world = &mut world(0, 1..20);
     let [one, two, hit] =

@@ -11,7 +11,7 @@ use actors::posts::api::{
     AuthorId, BarTag, IndexPosts, Publish, RestorePost, TagName, TakeDownPost,
 };
 use actors::search::api::{
-    BlockSuggestion, BlocklistId, IsSuggested, NoteSearches, QueryCounterId, Searched, SearcherId,
+    BlockSuggestion, BlocklistId, ForgetSearches, IsSuggested, NoteSearches, QueryCounterId, Searched, SearcherId,
     UnblockSuggestion,
 };
 use entity::{Caller, Channel, Release};
@@ -279,6 +279,8 @@ fn a_popular_search_needs_enough_accounts_that_are_not_suspended() {
         let searches = vec![Searched { q: "tea".to_owned(), is_counted: true, is_missed: false }];
         let Ok(()) = world.call(&SearcherId(user(by)), &NoteSearches { searches });
     }
+    // A search counts although it has left the history.
+    let Ok(()) = world.call(&SearcherId(user(1)), &ForgetSearches { q: None });
     let (counter, tea) = (QueryCounterId(245), IsSuggested { q: "tea".to_owned() });
     for (by, standing, expected) in [(1, Suspended, true), (2, Suspended, false), (1, Active, true)]
     {

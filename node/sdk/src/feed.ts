@@ -101,10 +101,18 @@ export class Feed {
       this.list.add(news.post, true);
     } else if ('withdrawn' in news) {
       this.withdraw(news.withdrawn.post);
+    } else if ('edited' in news) {
+      this.edit(news.edited);
     }
   }
 
-  /** The feed's channel has no edits, and no posts of authors with very many followers. */
+  private edit(edited: Pick<Post, 'post' | 'body' | 'mentions' | 'visibility' | 'custom' | 'edited_at' | 'warning'>) {
+    const { post, body, mentions, visibility, custom = null, edited_at = null, warning = null } = edited;
+    const changes = { body, mentions, visibility, custom, edited_at, warning };
+    for (const it of this.copiesOf(post)) this.list.replace({ ...it, ...changes });
+  }
+
+  /** The feed's channel has no edits of shared posts, and nothing of authors with very many followers. */
   private followAuthors() {
     const wanted = [...new Set(this.posts.value.map((it) => it.author))].slice(0, AUTHORS_MAX);
     const begin = (author: string) =>
@@ -114,8 +122,7 @@ export class Feed {
 
   private receiveOf(author: string, news: Channels['posts']) {
     if ('edited' in news) {
-      const { post, body, mentions, custom = null, edited_at = null, warning = null } = news.edited;
-      for (const it of this.copiesOf(post)) this.list.replace({ ...it, body, mentions, custom, edited_at, warning });
+      this.edit(news.edited);
     } else if ('withdrawn' in news) {
       this.withdraw(news.withdrawn.post);
     } else if ('post' in news && !news.post.reply_to) {

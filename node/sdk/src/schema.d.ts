@@ -2584,7 +2584,7 @@ export interface Routes {
       /** What is asked, at most 200 characters. */ question: string;
     };
   };
-  /** Returns how a poll stands, and what the caller has chosen. */ 'GET /v2/polls/{poll}': { path: { poll: string }; reply: Schemas['PollView'] };
+  /** Returns how a poll stands, and what the caller has chosen. */ 'GET /v2/polls/{poll}': { path: { poll: string }; reply: Schemas['ShownPoll'] };
   /** Votes. An account has one vote in a poll. */ 'POST /v2/polls/{poll}/votes': {
     path: { poll: string };
     body: {

@@ -15,13 +15,18 @@ async fn a_poll_comes_live_and_closes_by_itself() {
         let request = ask("POST /v1/polls").token(&dora.token).key(key);
         request.json(wanted(seconds).to_string())
     };
-    let opened = rig.send(open(2, "a")).await;
+    let opened = rig.send(open(3, "a")).await;
     assert_eq!(opened.status, 201, "{opened:?}");
     let poll = opened.field("poll");
-    assert_eq!(rig.send(open(2, "a")).await.field("poll"), poll, "a repeat opens nothing");
+    assert_eq!(rig.send(open(3, "a")).await.field("poll"), poll, "a repeat opens nothing");
 
-    let mut socket = Socket::connected(&rig, &emil.token).await;
     let channel = format!("poll:{poll}");
+    let mut early = Socket::connected(&rig, &emil.token).await;
+    early.say(&json!({ "id": 2, "subscribe": { "channel": channel } })).await;
+    assert_eq!(early.hear().await["error"]["code"], 103, "he has not voted");
+    let unvoted = rig.send(ask(&format!("GET /v1/polls/{poll}")).token(&emil.token)).await.json();
+    assert_eq!(unvoted["choices"][0], json!({ "text": "yes", "votes": null }));
+    let mut socket = Socket::connected(&rig, &dora.token).await;
     socket.say(&json!({ "id": 2, "subscribe": { "channel": channel } })).await;
     assert_eq!(socket.hear().await["id"], 2);
     let path = format!("POST /v1/polls/{poll}/votes");

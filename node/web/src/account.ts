@@ -3,9 +3,9 @@ import { batch, signal } from '@preact/signals';
 import { isPassing, Refusal } from 'roost-sdk';
 import { place } from './address';
 import { call, keepSession, roost, whenSessionEnds } from './api/client';
-import { discardAllOf, oneAtATime, openOutbox, sendAll } from './api/outbox';
+import { discardAllOf, drafts, oneAtATime, openOutbox, sendAll } from './api/outbox';
 import { watchConversations } from './chat/conversations';
-import { keepDraftsOf } from './drafts';
+import { hasWrittenDrafts, keepDraftsOf } from './drafts';
 import { loadFollowing } from './following';
 import { closeNotifications, turnOffPush, watchPush } from './notifications/device';
 import { countUnread } from './notifications/unread';
@@ -52,6 +52,9 @@ export async function join(fields: { handle: string; password?: string; invitati
   await enter(registered);
   return true;
 }
+
+/** Whether a log-out would delete something: a post or message that is not sent yet, or a draft. */
+export const hasUnsent = () => drafts.value.some((it) => it.user === me.value?.user) || hasWrittenDrafts();
 
 /** Ends this session, for the server too. */
 export async function logOut() {

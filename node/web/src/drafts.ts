@@ -6,6 +6,7 @@ import { me, remembered } from './state';
 export type Codec<Value, Stored> = { save: (value: Value) => Stored; restore: (stored: Stored) => Value };
 
 const PREFIX = 'draft ';
+const WRITTEN = ['body', 'warning', 'choices', 'pictures', 'files'];
 const PLAIN = { save: (it: unknown) => it, restore: (it: unknown) => it };
 const opened = new Map<string, { value: Signal<unknown>; reload: () => void }>();
 
@@ -48,6 +49,20 @@ export function draft<Value, Stored = Value>(name: string, blank: Value, codec =
   });
   return value;
 }
+
+/** Whether the account that is logged in has a draft of this name. */
+export const hasDraft = (name: string) => localStorage.getItem(`${PREFIX}${me.value?.user} ${name}`) !== null;
+
+/** Whether a stored value has a text or a file at any depth. Others hold preferences, such as the audience of the next post. */
+const isWritten = (stored: unknown): boolean =>
+  stored instanceof Object &&
+  Object.entries(stored).some(([name, it]) => (WRITTEN.includes(name) && it?.length > 0) || isWritten(it));
+
+/** Whether the account that is logged in has begun to write something, or has messages that are not sent. */
+export const hasWrittenDrafts = () =>
+  Object.entries(localStorage).some(
+    ([key, text]) => key.startsWith(`${PREFIX}${me.value?.user} `) && isWritten(JSON.parse(text)),
+  );
 
 /** Deletes the drafts of all accounts except one. */
 export function keepDraftsOf(user: string | null) {

@@ -73,8 +73,25 @@ const closed = await see(two, 'for my followers');
 const readers = await said(closed.locator('.read-by'));
 const canShare = await closed.locator('.share').isEnabled();
 
+// An edit comes live, and a comment that is being typed outlasts the reader's access.
+const edit = async (text, change) => {
+  await posts(one, text).locator('header .menu button').first().click();
+  await one.locator('[role=menuitem]', { hasText: 'Edit' }).click();
+  await change(one.locator('dialog'));
+  await one.click('dialog [type=submit]');
+};
+await edit('for my followers', (dialog) => dialog.locator('textarea').fill('for my friends'));
+await posts(two, 'for my friends').locator('a:has(time)').click();
+await two.fill('[name=comment]', 'half a thought');
+await edit('for my friends', (dialog) => dialog.locator('select').selectOption('mentioned'));
+await posts(one, 'for my friends').waitFor({ state: 'detached' });
+await two.locator('.draft', { hasText: 'half a thought' }).waitFor();
+await two.click('.name');
+
 // A quote, with the keyboard alone, and a share.
 await write(one, 'a song');
+assert.equal(await one.inputValue('[name=visibility]'), 'followers');
+await one.selectOption('[name=visibility]', 'public');
 await send(one);
 const song = await see(two, 'a song');
 await song.locator('.share').focus();

@@ -86,6 +86,7 @@ await page.click('[href="/sessions"]');
 await page.click('.way-back a');
 const [cookie] = await context.cookies();
 await page.click('button.line');
+await page.click('dialog .danger');
 const heading = await page.innerText('.welcome h1');
 assert.equal(await isStored('another secret'), false);
 assert.equal((await fetch(`${base}/v2/me`, { headers: { authorization: `Bearer ${cookie.value}` } })).status, 401);

@@ -42,6 +42,7 @@ fn transcripts_kill_mutants() {
         (Mutant::GapForgotten, "social/src/feeds/golden/gaps.txt"),
         (Mutant::GapOverread, "social/src/feeds/golden/gaps.txt"),
         (Mutant::LastWriterWins, "drive/src/drive/golden/files.txt"),
+        (Mutant::LockIgnored, "social/src/posts/golden/lock.txt"),
         (Mutant::PresenceStuck, "chat/src/presence/golden/devices.txt"),
         (Mutant::ReferenceUncounted, "files/src/objects/golden/objects.txt"),
         (Mutant::SearcherCountedTwice, "search/src/search/golden/suggestions.txt"),

@@ -32,6 +32,7 @@ contract! {
             6: CountView -> (),
             7: CheckProgress -> (),
             8: RetainVideo -> (),
+            20: MarkView -> (),
         }
         queries {
             1: ReadVideo -> VideoView | UnknownVideoError,
@@ -222,6 +223,13 @@ pub struct DeleteVideo {}
 #[data]
 #[derive(Copy)]
 pub struct CountView {}
+
+/// Leaves one view out of the count, because its viewer is suspended, or counts it again.
+#[data]
+pub struct MarkView {
+    /// Whether it is left out from now on.
+    pub is_suspended: bool,
+}
 
 /// Gives a video up whose tasks do not get on. It tells itself so.
 #[data]

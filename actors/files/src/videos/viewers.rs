@@ -3,7 +3,7 @@
 use base::accounts::api::UserId;
 use entity::{Caller, Handle, Never, Table, Time};
 
-use crate::videos::api::{CountView, VideoViewed};
+use crate::videos::api::{CountView, MarkView, VideoViewed};
 use crate::videos::video::{Cx, Video};
 
 /// Viewers of earlier days that each view removes. More than one, so that they become fewer.
@@ -39,6 +39,15 @@ impl Handle<CountView> for Video {
         video.views += 1;
 
         cx.publish(&VideoViewed { owner: video.owner, video: cx.key(), viewer });
+        Ok(())
+    }
+}
+
+impl Handle<MarkView> for Video {
+    fn handle(&mut self, mark: MarkView, _: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(video) = &mut self.details {
+            video.views = video.views.saturating_add_signed(if mark.is_suspended { -1 } else { 1 });
+        }
         Ok(())
     }
 }

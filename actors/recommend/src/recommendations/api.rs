@@ -13,6 +13,9 @@ pub use crate::recommendations::heat::Heat;
 pub use crate::recommendations::refusals::{
     DismissError, RecommendError, RecordViewsError, SetDiscoverabilityError,
 };
+pub use crate::recommendations::suspension::{
+    CorrectHeat, MarkViewer, NoteVideoView, SuspendVideoViews, SuspendViews,
+};
 
 contract! {
     /// The family of viewers, one per user.
@@ -25,6 +28,9 @@ contract! {
             #[frees_space]
             4: EraseViewer -> (),
             5: SetDiscoverability -> () | SetDiscoverabilityError,
+            6: NoteVideoView -> (),
+            7: SuspendViews -> (),
+            8: SuspendVideoViews -> (),
         }
         queries {
             1: ReadViewer -> ViewerState,
@@ -40,6 +46,7 @@ contract! {
             #[frees_space]
             3: ExpireViews -> (),
             4: CountTaste -> (),
+            5: MarkViewer -> (),
         }
         queries {
             1: ListCovisits -> HotPosts,
@@ -54,6 +61,7 @@ contract! {
             #[frees_space]
             2: LeaveChart -> (),
             3: ReturnToChart -> (),
+            4: CorrectHeat -> (),
         }
         queries {
             1: ListChart -> HotPosts,

@@ -4,7 +4,7 @@ use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, data};
 
 use crate::recommendations::api::{
-    CHART_AUTHOR_MAX, CHART_MAX, ChartId, Charts, EnterChart, HotPost, HotPosts, LeaveChart,
+    CHART_AUTHOR_MAX, CHART_MAX, ChartId, Charts, CorrectHeat, EnterChart, HotPost, HotPosts, LeaveChart,
     ListChart, TASTE_SINCE,
 };
 use crate::recommendations::top::{Hottest, Top, list};
@@ -80,6 +80,17 @@ impl Handle<EnterChart> for Chart {
             }
         }
         self.top.put(post, CHART_MAX, cx);
+        Ok(())
+    }
+}
+
+impl Handle<CorrectHeat> for Chart {
+    fn handle(&mut self, correct: CorrectHeat, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if let Some(post) = cx.get::<Hottest>(&correct.post) {
+            // The removal has the table look for its coldest post again.
+            self.top.remove(correct.post, cx);
+            self.top.put(HotPost { heat: correct.heat, ..post }, CHART_MAX, cx);
+        }
         Ok(())
     }
 }

@@ -21,6 +21,13 @@ impl Heat {
         Self(high + HALF_LIFE.mul_f64((1.0 + low.weight(high)).log2()))
     }
 
+    /// The views without some of them.
+    #[must_use]
+    pub fn minus(self, part: Self) -> Self {
+        let left = 1.0 - part.weight(self.0);
+        if left > 0.0 { Self(self.0 - HALF_LIFE.mul_f64(left.log2().abs())) } else { Self::default() }
+    }
+
     /// The number of new views that weigh as much at a time.
     pub fn weight(self, at: Time) -> f64 {
         let half_lives = |time: Duration| time.div_duration_f64(HALF_LIFE);

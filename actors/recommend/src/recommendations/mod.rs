@@ -6,6 +6,7 @@
 //! - [`api`]: contract of recommendations, with all `refusals`
 //! - `heat`: view counts that decay; `audience`: the tastes of the viewers of a post
 //! - `viewer`, `viewed_post`, `chart`: the entities; `top`: the bounded table of the latter two
+//! - `suspension`: the views of suspended accounts leave the counts
 //! - [`record`]: the operation that takes views
 //! - [`recommend`]: the operation that recommends `people` and `posts` to a `reader`
 //! - [`service`]: service definition
@@ -22,6 +23,7 @@ pub mod recommend;
 pub mod record;
 mod refusals;
 mod service;
+mod suspension;
 mod top;
 mod viewed_post;
 mod viewer;

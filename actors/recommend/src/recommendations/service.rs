@@ -1,17 +1,19 @@
 //! Service definition of recommendations: entities, event, subscriptions, and routes.
 
 use base::accounts::api::{AccountClosed, Standing, StandingChanged, UserId};
+use base::released::RELEASE_5;
 use base::suspension::SWEEP_SINCE;
 use entity::event::Commands;
 use entity::route::Of;
 use entity::{Method, Route, Service};
+use files::videos::api::VideoViewed;
 use social::posts::api::{
     PostDeleted, PostId, PostPublished, PostRef, PostRestored, PostTakenDown, Visibility,
 };
 
 use crate::recommendations::api::{
     ChartId, Dismiss, EnterChart, EraseViewer, GetDiscoverability, Heat, HotPost, LeaveChart,
-    ReturnToChart, SetDiscoverability, Undismiss, ViewRecorded, ViewerId,
+    NoteVideoView, ReturnToChart, SetDiscoverability, SuspendViews, Undismiss, ViewRecorded, ViewerId,
 };
 use crate::recommendations::chart::Chart;
 use crate::recommendations::recommend::Recommend;
@@ -40,6 +42,13 @@ pub fn service() -> Service {
             Standing::Pending | Standing::Suspended => Vec::new(),
         })
         .on_since(SWEEP_SINCE, |it: &PostRestored| come_back(it.author, Some(it.post)))
+        .on_since(RELEASE_5, |it: &StandingChanged| {
+            let is_suspended = it.standing == Standing::Suspended;
+            vec![(ViewerId(it.user), SuspendViews { is_suspended })]
+        })
+        .on_since(RELEASE_5, |it: &VideoViewed| {
+            vec![(ViewerId(it.viewer), NoteVideoView { video: it.video })]
+        })
         .on(enter)
         .on(|it: &PostDeleted| leave(it.author, Some(it.post)))
         .on(|it: &PostTakenDown| leave(it.author, Some(it.post)))

@@ -4,7 +4,7 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::recommendations::api::{
-    Audience, COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, CountCovisit, CountTaste,
+    Audience, COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, CorrectHeat, MarkViewer, CountCovisit, CountTaste,
     CountViewer, EnterChart, ExpireViews, Heat, HotPost, HotPosts, ListCovisits, ReadAudience,
     ViewedPosts,
 };
@@ -53,6 +53,30 @@ impl Handle<CountViewer> for ViewedPost {
             let charts = count.is_video.then_some(ChartId::VIDEOS).into_iter();
             let post = HotPost { heat: self.heat, ..count.view };
             cx.send_many(charts.chain([ChartId::POSTS]), &EnterChart { post });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<MarkViewer> for ViewedPost {
+    fn handle(&mut self, mark: MarkViewer, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if self.expires_at.is_none() {
+            return Ok(());
+        }
+        if mark.is_suspended {
+            self.viewers = self.viewers.saturating_sub(1);
+            // Rounding would leave some heat of the last viewer.
+            self.heat = if self.viewers == 0 { Heat::default() } else { self.heat.minus(Heat(mark.at)) };
+        } else {
+            self.viewers = self.viewers.saturating_add(1);
+            self.heat = self.heat.plus(Heat(mark.at));
+        }
+
+        let change = self.heat.weight(self.reported.0);
+        if !(REPORTED_GROWTH.recip()..REPORTED_GROWTH).contains(&change) {
+            self.reported = self.heat;
+            let correct = CorrectHeat { post: cx.key().0, heat: self.heat };
+            cx.send_many([ChartId::POSTS, ChartId::VIDEOS], &correct);
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use base::closing::go_on;
+use base::suspension::{Suspension, forget_suspension, is_suspended};
 use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Id, Never, Offset, Release, Stream, Table, data};
@@ -15,6 +16,7 @@ use crate::recommendations::api::{
     SetDiscoverabilityError, TASTE_SINCE, Taste, Undismiss, ViewHistory, ViewRecorded, ViewedKind,
     ViewedPostId, ViewerState, Viewers,
 };
+use crate::recommendations::suspension::VideoViews;
 
 /// The release that has the entities of this service. Leaders of an earlier one would refuse their messages.
 const SINCE: Release = Release(3);
@@ -28,7 +30,7 @@ pub(super) struct Viewer {
 
 impl Entity for Viewer {
     type Kind = Viewers;
-    type Tables = (Items<Seen>, Rows<Dismissed>, Rows<OptOut>);
+    type Tables = (Items<Seen>, Rows<Dismissed>, Rows<OptOut>, Items<VideoViews>, Rows<Suspension>);
 }
 
 /// Recommendable posts that the user has seen, each once.
@@ -66,8 +68,9 @@ type Cx<'a> = Context<'a, Viewer>;
 impl Handle<NoteViews> for Viewer {
     fn handle(&mut self, note: NoteViews, cx: &mut Cx<'_>) -> Result<(), Never> {
         let mut history = seen(cx);
+        let is_counting = cx.release() >= SINCE && !is_suspended(cx);
         for CheckedView { view, is_counted } in note.views {
-            if is_counted && cx.release() >= SINCE && history.iter().all(|it| it.post != view.post)
+            if is_counted && is_counting && history.iter().all(|it| it.post != view.post)
             {
                 history.insert(0, count(view, &history, cx));
             }
@@ -135,6 +138,10 @@ impl Answer<GetDiscoverability> for Viewer {
 impl Handle<EraseViewer> for Viewer {
     fn handle(&mut self, erase: EraseViewer, cx: &mut Cx<'_>) -> Result<(), Never> {
         cx.forget::<Seen>(HISTORY_MAX);
+        if cx.last::<VideoViews>() > Offset(0) {
+            cx.forget::<VideoViews>(HISTORY_MAX);
+        }
+        forget_suspension(cx);
         if cx.get::<OptOut>(&()).is_some() {
             cx.remove::<OptOut>(&());
         }
@@ -160,7 +167,7 @@ impl Answer<ReadViewer> for Viewer {
 }
 
 /// The history, the last reported first.
-fn seen(view: &Cx<'_>) -> Vec<SeenPost> {
+pub(super) fn seen(view: &Cx<'_>) -> Vec<SeenPost> {
     view.read_back::<Seen>(Offset(u64::MAX), HISTORY_MAX).into_iter().map(|it| it.1).collect()
 }
 

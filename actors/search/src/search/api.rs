@@ -4,6 +4,7 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Setting, Time, contract, data, event};
 
+pub use crate::search::popularity::MarkSearcher;
 pub use crate::search::refusals::{BlockSuggestionError, SearchError, SynonymError};
 
 contract! {
@@ -27,6 +28,7 @@ contract! {
         commands {
             1: CountSearch -> (),
             2: MarkSearch -> (),
+            3: MarkSearcher -> (),
         }
         queries {
             1: IsSuggested -> bool,

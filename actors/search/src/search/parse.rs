@@ -1,4 +1,4 @@
-//! Query syntax: words, `"phrases"`, `-excluded`, `prefix*`, `#tags` and filters. Other signs separate words.
+//! Query syntax: words, `"phrases"`, `-excluded`, `prefix*`, `#tags`, `OR` and filters. Other signs separate words.
 
 use std::collections::BTreeSet;
 
@@ -35,8 +35,9 @@ pub enum Matching {
 #[derive(Clone, Debug, Default)]
 pub struct ParsedQuery {
     words: Vec<Word>,
+    /// The words that count for the score, and match through `exact`.
     quoted: Vec<Word>,
-    /// The conditions of phrases and tags.
+    /// The conditions of phrases, tags and alternatives.
     exact: Vec<Clause>,
     excluded: Vec<Matcher>,
     pub(super) filters: Filters,
@@ -44,43 +45,52 @@ pub struct ParsedQuery {
     pub name: String,
     /// Whether a part of it is only punctuation.
     has_junk: bool,
+    /// Whether it has an `OR` between terms.
+    has_either: bool,
+}
+
+/// What stands between spaces or quotes.
+struct Part<'a> {
+    text: &'a str,
+    is_quoted: bool,
+    is_excluded: bool,
+}
+
+impl Part<'_> {
+    fn filter(&self) -> Option<(&'static str, &str)> {
+        name_and_value(self.text).filter(|_| !self.is_quoted)
+    }
+
+    fn is_or(&self) -> bool {
+        self.text == "OR" && !self.is_quoted && !self.is_excluded
+    }
+
+    /// Whether `OR` can join the two: words, phrases and tags, or two `from:`. Elsewhere it is a word, as in `Portland OR`.
+    fn goes_with(&self, other: &Self) -> bool {
+        let is_term = |it: &Self| it.filter().is_none() && Word::of(it.text).is_some();
+        let is_author = |it: &Self| it.filter().is_some_and(|it| it.0 == "from");
+        let both = [self, other];
+        both.iter().all(|it| !it.is_excluded)
+            && (both.into_iter().all(is_term) || both.into_iter().all(is_author))
+    }
 }
 
 impl ParsedQuery {
     /// Parses a text. A quote that is left open ends with it.
     pub fn of(text: &str) -> Self {
         let mut query = Self::default();
-        let mut rest = text.trim_start();
-        while !rest.is_empty() {
-            let (is_excluded, part) = without_minus(rest).map_or((false, rest), |it| (true, it));
-            let quoted = part.strip_prefix(is_quote);
-            let (part, behind) = match quoted {
-                Some(it) => it.split_once(is_quote).unwrap_or((it, "")),
-                None => part.split_once(char::is_whitespace).unwrap_or((part, "")),
-            };
-            rest = behind.trim_start();
-            if let Some(filter) = name_and_value(part).filter(|_| quoted.is_none()) {
-                query.filters.is_invalid |= query.filters.add(filter, is_excluded).is_none();
-                continue;
+        let parts = parts(text);
+        let mut rest = &parts[..];
+        while let Some(first) = rest.first() {
+            let is_joined = |it: &&[Part<'_>]| it[0].is_or() && it[1].goes_with(first);
+            let count = 1 + 2 * rest[1..].chunks_exact(2).take_while(is_joined).count();
+            let operands = rest[..count].iter().step_by(2);
+            if count > 1 && first.filter().is_none() {
+                query.add_either(operands);
+            } else {
+                operands.for_each(|it| query.add(it));
             }
-            let Some(word) = Word::of(part) else {
-                query.has_junk = true;
-                continue;
-            };
-            query.name.extend([part, " "].into_iter().filter(|_| !is_excluded));
-            match (tag(&word).filter(|_| quoted.is_none()), is_excluded) {
-                (Some(tag), true) => query.excluded.extend(tag.0),
-                (Some(tag), false) => query.exact.push(tag),
-                (None, true) => {
-                    query.excluded.push(word.exclusion());
-                    query.excluded.extend(word.prefix().filter(|_| word.runs.len() == 1));
-                }
-                (None, false) if quoted.is_some() && !word.is_prefix => {
-                    query.exact.extend(word.literals().chain([word.as_typed()]).map(Clause::from));
-                    query.quoted.push(word);
-                }
-                (None, false) => query.words.push(word),
-            }
+            rest = &rest[count..];
         }
         query.name = name_key(&query.name);
         query.exact.dedup();
@@ -90,6 +100,58 @@ impl ParsedQuery {
             _ => Vec::new(),
         });
         query
+    }
+
+    fn add(&mut self, part: &Part<'_>) {
+        let &Part { text, is_quoted, is_excluded } = part;
+        if let Some(filter) = part.filter() {
+            self.filters.is_invalid |= self.filters.add(filter, is_excluded).is_none();
+            return;
+        }
+        let Some(word) = Word::of(text) else {
+            self.has_junk = true;
+            return;
+        };
+        self.name.extend([text, " "].into_iter().filter(|_| !is_excluded));
+        match (tag(&word).filter(|_| !is_quoted), is_excluded) {
+            (Some(tag), true) => self.excluded.extend(tag.0),
+            (Some(tag), false) => self.exact.push(tag),
+            (None, true) => {
+                self.excluded.push(word.exclusion());
+                self.excluded.extend(word.prefix().filter(|_| word.runs.len() == 1));
+            }
+            (None, false) if is_quoted && !word.is_prefix => {
+                self.exact.extend(word.literals().chain([word.as_typed()]).map(Clause::from));
+                self.quoted.push(word);
+            }
+            (None, false) => self.words.push(word),
+        }
+    }
+
+    /// Adds terms of which one has to match. Together they are one clause, since a query to the index is flat.
+    fn add_either<'a>(&mut self, terms: impl Iterator<Item = &'a Part<'a>>) {
+        let mut clauses = Vec::new();
+        for part in terms {
+            let mut word = Word::of(part.text).expect("a term has a word");
+            self.name.extend([part.text, " "]);
+            if let Some(tag) = tag(&word).filter(|_| !part.is_quoted) {
+                clauses.push(tag);
+                continue;
+            }
+            // A prefix behind other runs would need a second clause.
+            word.is_prefix &= word.runs.len() == 1;
+            if part.is_quoted && !word.is_prefix {
+                clauses.push(word.as_typed().into());
+            } else {
+                if self.quoted.len() < EXPANDED_WORDS_MAX {
+                    word.respell();
+                }
+                word.add_clauses(false, &mut clauses);
+            }
+            self.quoted.push(word);
+        }
+        self.exact.push(Clause(clauses.into_iter().flat_map(|it| it.0).collect()));
+        self.has_either = true;
     }
 
     /// Parses what is being typed: its last word may be unfinished.
@@ -131,7 +193,7 @@ impl ParsedQuery {
 
     /// Whether all of it has to be in what it finds. Otherwise any text could be made a suggestion.
     pub(super) fn is_literal(&self) -> bool {
-        self.excluded.is_empty() && !self.has_junk && !self.filters.is_given
+        self.excluded.is_empty() && !self.has_junk && !self.has_either && !self.filters.is_given
     }
 
     /// Whether it is something, and nothing but punctuation.
@@ -178,6 +240,21 @@ impl ParsedQuery {
             ..IndexQuery::default()
         }
     }
+}
+
+fn parts(text: &str) -> Vec<Part<'_>> {
+    let (mut parts, mut rest) = (Vec::new(), text.trim_start());
+    while !rest.is_empty() {
+        let (is_excluded, part) = without_minus(rest).map_or((false, rest), |it| (true, it));
+        let quoted = part.strip_prefix(is_quote);
+        let (text, behind) = match quoted {
+            Some(it) => it.split_once(is_quote).unwrap_or((it, "")),
+            None => part.split_once(char::is_whitespace).unwrap_or((part, "")),
+        };
+        parts.push(Part { text, is_quoted: quoted.is_some(), is_excluded });
+        rest = behind.trim_start();
+    }
+    parts
 }
 
 fn tag(word: &Word) -> Option<Clause> {

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use base::suspension::SWEEP_SINCE;
+use base::suspension::{Mark, PAGE_PAUSE, SWEEP_SINCE};
 use entity::registry::Rows;
 use entity::search::{Document, Related, Searchable};
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
@@ -20,7 +20,7 @@ use crate::search::index::hit_id;
 pub(super) const QUERY_KIND: &str = "query";
 
 /// Number of counters, for ever.
-const COUNTERS: u64 = 256;
+const COUNTERS: u32 = 256;
 
 /// Time in which a search loses half of its weight.
 pub const HALF_LIFE: Duration = Duration::from_hours(7 * 24);
@@ -34,6 +34,18 @@ const SWEPT_ROWS: usize = 2;
 /// With so many accounts more than it needs, a query stays suggested whoever is suspended, and their hashes are dropped.
 const SPARE_SEARCHERS_MAX: u64 = 100;
 
+/// Queries in a page of [`MarkSearcher`].
+const MARKED_ROWS: usize = 200;
+
+/// Withdraws all searches of a suspended account, or counts them again, page by page.
+#[data]
+pub struct MarkSearcher {
+    /// Whom it concerns.
+    pub mark: Mark,
+    /// The query at which the page begins.
+    pub from: String,
+}
+
 /// Counts the searches of one hash bucket.
 #[data]
 #[derive(Default)]
@@ -44,7 +56,7 @@ pub(super) struct QueryCounter {
 
 impl Entity for QueryCounter {
     type Kind = QueryCounters;
-    type Tables = (Rows<Queries>, Rows<Supporters>);
+    type Tables = (Rows<Queries>, Rows<Supporters>, Rows<Withdrawn>);
 }
 
 /// Queries in their normal form.
@@ -63,6 +75,16 @@ pub(super) enum Supporters {}
 impl Table for Supporters {
     const NAME: &'static str = "supporters";
     const TAG: u8 = 2;
+    type Key = String;
+    type Row = SupporterList;
+}
+
+/// The searchers of a query whom [`MarkSearcher`] has withdrawn.
+pub(super) enum Withdrawn {}
+
+impl Table for Withdrawn {
+    const NAME: &'static str = "withdrawn";
+    const TAG: u8 = 3;
     type Key = String;
     type Row = SupporterList;
 }
@@ -95,6 +117,37 @@ impl Handle<MarkSearch> for QueryCounter {
     fn handle(&mut self, mark: MarkSearch, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         if let Some(row) = cx.get::<Queries>(&mark.search.q) {
             row.store(mark, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<MarkSearcher> for QueryCounter {
+    fn handle(&mut self, page: MarkSearcher, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let Mark { user, is_suspended } = page.mark;
+        let mut rows = cx.scan::<Queries>(&page.from, MARKED_ROWS + 1).into_iter();
+        for (q, row) in rows.by_ref().take(MARKED_ROWS) {
+            let search = CountSearch::of(user, &q);
+            let mut withdrawn = cx.get::<Withdrawn>(&q).map(|it| it.searchers).unwrap_or_default();
+            if is_suspended {
+                let supporters = || Some(cx.get::<Supporters>(&q)?.searchers);
+                let all = row.searchers.clone().or_else(supporters).unwrap_or_default();
+                if !all.contains(&search.searcher) {
+                    continue;
+                }
+                withdrawn.push(search.searcher);
+            } else if withdrawn.extract_if(.., |it| *it == search.searcher).count() == 0 {
+                continue;
+            }
+            if withdrawn.is_empty() {
+                cx.remove::<Withdrawn>(&q);
+            } else {
+                cx.put::<Withdrawn>(&q, &SupporterList { searchers: withdrawn });
+            }
+            row.store(MarkSearch { search, is_suspended }, cx);
+        }
+        if let Some((from, _)) = rows.next() {
+            cx.wake_at(cx.now() + PAGE_PAUSE, &MarkSearcher { from, ..page });
         }
         Ok(())
     }
@@ -137,6 +190,9 @@ impl QueryCounter {
                 if cx.get::<Supporters>(&query).is_some() {
                     cx.remove::<Supporters>(&query);
                 }
+                if cx.get::<Withdrawn>(&query).is_some() {
+                    cx.remove::<Withdrawn>(&query);
+                }
             }
         }
         self.sweep_from = rows.next().map(|it| it.0).unwrap_or_default();
@@ -145,7 +201,11 @@ impl QueryCounter {
 
 impl QueryCounterId {
     pub(super) fn of(query: &str) -> Self {
-        Self(u32::try_from(hit_id(query.as_bytes()) % COUNTERS).expect("they are few"))
+        Self(u32::try_from(hit_id(query.as_bytes()) % u64::from(COUNTERS)).expect("they are few"))
+    }
+
+    pub(super) fn all() -> impl Iterator<Item = Self> {
+        (0..COUNTERS).map(Self)
     }
 }
 

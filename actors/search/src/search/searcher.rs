@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use base::closing::go_on;
+use base::released::RELEASE_5;
+use base::suspension::Mark;
 use base::text::{is_blank, is_ignorable};
 use entity::{Answer, Context, Entity, Gather, Handle, Never, Release, Time, data};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::search::api::{
-    CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, ListSearches, MarkSearch,
+    CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, ListSearches, MarkSearch, MarkSearcher,
     NoteSearches, QueryCounterId, REMEMBERED_CHARS_MAX, RecentSearch, RecentSearches, SampleOneIn,
     Searched, Searchers, SuspendSearches, UserSearched,
 };
@@ -96,6 +98,12 @@ impl Handle<SuspendSearches> for Searcher {
             let search = CountSearch::of(cx.key().0, &it.search.q);
             let mark = MarkSearch { search, is_suspended: all.is_suspended };
             cx.send(&QueryCounterId::of(&it.search.q), &mark);
+        }
+        // Only the counters know what has left the history.
+        let is_whole = self.history.len() < HISTORY_MAX && self.forgotten_at == Time::default();
+        if !is_whole && cx.release() >= RELEASE_5 {
+            let mark = Mark { user: cx.key().0, is_suspended: all.is_suspended };
+            cx.send_many(QueryCounterId::all(), &MarkSearcher { mark, from: String::new() });
         }
         Ok(())
     }

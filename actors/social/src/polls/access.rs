@@ -1,9 +1,9 @@
 //! The access rule of polls: a poll is for the readers of the posts to which its owner has attached it.
 
 use base::accounts::api::UserId;
-use entity::{Answer, Context, Handle, Never, Operating, Stop, Table, data};
+use entity::{Answer, Caller, Context, Handle, Never, Operating, Stop, Table, data};
 
-use crate::polls::api::{PollId, Results, UnknownPollError};
+use crate::polls::api::{PollId, PollView, Results, UnknownPollError};
 use crate::polls::poll::Poll;
 use crate::posts::api::{PostId, PostRef, Reader, Visibility};
 
@@ -104,6 +104,19 @@ pub(super) fn check_readable(
         !reader.look_up(&posts, cx)?.is_empty()
     };
     if is_readable { Ok(()) } else { Err(UnknownPollError::Unknown.into()) }
+}
+
+/// Whether the caller may see how the votes are spread: its owner may, who has voted, and all once it is closed.
+pub(super) fn shows_results(
+    poll: PollId,
+    view: &PollView,
+    cx: &mut Operating<'_>,
+) -> Result<bool, Stop> {
+    if view.is_closed || view.chosen.is_some() || *cx.caller() == Caller::Operator {
+        return Ok(true);
+    }
+    let owner = origin(poll, cx)?.owner;
+    Ok(owner.is_some() && owner == Reader::of(cx).user())
 }
 
 /// Refuses a poll that the caller may not attach to a post: one of another user, unless everyone may read it.

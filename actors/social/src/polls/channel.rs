@@ -3,8 +3,8 @@
 use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
-use crate::polls::access::check_readable;
-use crate::polls::api::{PollId, Polls};
+use crate::polls::access::{check_readable, shows_results};
+use crate::polls::api::{PollId, Polls, Results};
 use crate::polls::poll::Changes;
 use crate::posts::api::Reader;
 
@@ -30,7 +30,7 @@ pub enum PollEvent {
 impl Channel for PollChannel {
     const NAME: &'static str = "poll";
     const KEY: &'static str = "poll";
-    const ABOUT: &'static str = "The votes of a poll as they are counted, and its end.";
+    const ABOUT: &'static str = "The votes of a poll as they are counted, and its end, for its owner and its voters.";
     const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::Shared;
     type Kind = Polls;
@@ -42,6 +42,14 @@ impl Channel for PollChannel {
     }
 
     fn authorizes(poll: &PollId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        check_readable(*poll, Reader::cached(cx), cx).map(|()| true)
+        check_readable(*poll, Reader::cached(cx), cx)?;
+        let recent = cx.ask_recent_as_caller(*poll, Results {})?;
+        if let Ok(view) = recent
+            && shows_results(*poll, &view, cx)?
+        {
+            return Ok(true);
+        }
+        // The caller may have voted a moment ago.
+        shows_results(*poll, &cx.ask(poll, &Results {})??, cx)
     }
 }

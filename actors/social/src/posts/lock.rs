@@ -93,7 +93,7 @@ pub(super) fn is_locked(view: &Cx<'_>) -> bool {
 impl Visibility {
     /// The widest audience of an account's posts.
     pub(super) fn widest(is_locked: bool) -> Self {
-        if is_locked && !probe::mutant!(LockIgnored) { Self::Followers } else { Self::Public }
+        if is_locked { Self::Followers } else { Self::Public }
     }
 
     /// The smaller one of two audiences.
@@ -119,6 +119,6 @@ impl Post {
 
 /// Makes the views that readers get of stored posts.
 pub(super) fn viewer(view: &Cx<'_>) -> impl Fn((PostId, Post)) -> PostView + use<> {
-    let is_locked = is_locked(view);
+    let is_locked = is_locked(view) && !probe::mutant!(LockIgnored);
     move |(post, row)| row.under_lock(is_locked).view(post)
 }

@@ -5,6 +5,7 @@ mod authentication;
 mod entities;
 mod files;
 pub(crate) mod keys;
+mod locked;
 pub(crate) mod login;
 mod originals;
 mod origins;

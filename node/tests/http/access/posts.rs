@@ -53,6 +53,7 @@ async fn a_removed_follower_gets_no_edit_and_no_poll() {
     follow(&cho, &ann, 2).await;
     let feed = format!("feed:{}", ben.id);
     let mut live = ben.follows(&feed).await.expect("it is his own");
+    let mut stays = cho.follows(&format!("feed:{}", cho.id)).await.expect("it is her own");
     let open = json!({ "question": "Move?", "choices": ["yes", "no"], "lasting_seconds": 600 });
     let poll = ann.does("POST /v1/polls", open).await["poll"].take();
     let attachments = json!([{ "poll": poll }]);
@@ -64,6 +65,7 @@ async fn a_removed_follower_gets_no_edit_and_no_poll() {
     await_followers(&ann, 1).await;
     ann.does(&format!("PUT /v1/me/posts/{}", post.id), json!({ "body": "new flat" })).await;
     cho.finds("/v1/me/feed", "/items/0/body", json!("new flat")).await;
+    stays.gets("/edited/body", json!("new flat")).await;
 
     assert!(history(&rig, &cho, &format!("feed:{}", cho.id)).await.contains("new flat"));
     assert!(!history(&rig, &ben, &feed).await.contains("flat"));

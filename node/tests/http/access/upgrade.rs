@@ -94,6 +94,8 @@ async fn old_files_follow_their_posts_and_messages() {
     write(&rig, &ann, &group, public).await;
     let delete_message = write(&rig, &ann, &group, sent).await;
     does(&rig, &ann, "PUT /v1/me/profile", json!({ "avatar": avatar, "is_locked": false })).await;
+    let of_locked = does(&rig, &cho, "POST /v1/me/feed", json!({ "body": "Hi" })).await.field("post");
+    does(&rig, &cho, "PUT /v1/me/profile", json!({ "is_locked": true })).await;
     let open = [public, avatar].map(|it| small(&ann, it));
     let closed = [posted, sent, reused].map(|it| small(&ann, it));
     let (library, file) = (LibraryId(author), FileId(id(public)));
@@ -120,6 +122,7 @@ async fn old_files_follow_their_posts_and_messages() {
     };
     until("the backfill is complete", is_complete).await;
     becomes(&rig, None, &closed, 404).await;
+    becomes(&rig, None, &[format!("/v1/users/{}/posts/{of_locked}", cho.id)], 404).await;
     becomes(&rig, Some(&cho), &closed, 404).await;
     becomes(&rig, Some(&ben), &closed, 200).await;
     becomes(&rig, Some(&ben), &[deleted, unused].map(|it| small(&ann, it)), 404).await;

@@ -12,9 +12,10 @@ import { isVideo } from '../pictures/address';
 import { Actions } from '../posts/Actions';
 import { addressOf } from '../posts/address';
 import { Attached } from '../posts/Attached';
-import { CommentBox } from '../posts/CommentBox';
+import { CommentBox, StrandedComment } from '../posts/CommentBox';
 import { Comments, InThread } from '../posts/Comments';
 import { Unsent } from '../posts/Composer';
+import { begunComment } from '../posts/drafts';
 import { engagementOf } from '../posts/engagement';
 import { HistoryButton } from '../posts/History';
 import { removed, withEdits } from '../posts/lists';
@@ -45,7 +46,14 @@ export const PostPage = ({ handle, post }: { handle: string; post: string }) => 
   // A reader who comes back finds the thread as it was.
   useMemo(() => place.value.top === null && forgetBranches(), []);
   const status = error.value instanceof Refusal ? error.value.status : null;
-  if (status === 403) return <Unavailable handle={handle} />;
+  if (status === 403 || (status === 404 && begunComment(post))) {
+    return (
+      <>
+        <StrandedComment on={post} />
+        <Unavailable handle={handle} />
+      </>
+    );
+  }
   if (status === 404 || status === 422) return <NotFound />;
   if (value.value) return <Whole key={post} thread={value.value} id={post} />;
   return error.value ? <Problem error={error.value} onRetry={load} /> : <Ghosts count={1} />;
@@ -110,6 +118,7 @@ const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
       <div ref={element} class="thread">
         {shown && <Article post={withEdits(shown)} onComment={write} />}
         {shown && me.value && <CommentBox of={shown} people={people} />}
+        {!shown && <StrandedComment on={id} />}
         <Unsent on={id} />
         {shown && !me.value && (
           <a class="button wide" href="/login">

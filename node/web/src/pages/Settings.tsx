@@ -1,9 +1,11 @@
-import { logOut } from '../account';
+import { useSignal } from '@preact/signals';
+import { hasUnsent, logOut } from '../account';
 import { go } from '../address';
 import { SiteLinks } from '../moderation/SiteLinks';
 import { Choice } from '../parts/Choice';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
+import { Sure } from '../parts/Sure';
 import { useWork } from '../parts/work';
 import { useLacksPassword } from '../security/password';
 import { me, paint, theme } from '../state';
@@ -53,11 +55,18 @@ const AccountPart = () => {
   const { account, notifications, sessions, logOut: name } = texts.value;
   const { editProfile, privacy, files, links, myData, changeHandle, changePassword, deleteAccount } = texts.value;
   const lacksPassword = useLacksPassword();
-  const leave = () =>
-    run(async () => {
-      await logOut();
-      go('/');
-    });
+  const isAsking = useSignal(false);
+  const leave = async () => {
+    await logOut();
+    go('/');
+  };
+  const ask = () => {
+    isAsking.value = hasUnsent();
+    if (!isAsking.value) void run(leave);
+  };
+  const stay = () => {
+    isAsking.value = false;
+  };
   return (
     <section>
       <h2>{account}</h2>
@@ -105,11 +114,14 @@ const AccountPart = () => {
         <Icon name="delete" />
         {deleteAccount}
       </a>
-      <button type="button" class="line" disabled={isBusy} onClick={leave}>
+      <button type="button" class="line" disabled={isBusy} onClick={ask}>
         <Icon name="leave" />
         {name}
       </button>
       <Problem error={error.value} />
+      {isAsking.value && (
+        <Sure title={name} text={texts.value.logOutSure} action={texts.value.logOutAnyway} onDelete={leave} onClose={stay} />
+      )}
     </section>
   );
 };

@@ -8,8 +8,11 @@ import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { Toast } from '../parts/Toast';
 import { useAttempts } from '../parts/work';
+import { forgetLists } from '../posts/lists';
+import { me } from '../state';
 import { texts as common } from '../texts';
 import { useTitle } from '../title';
+import { learnPeople } from '.';
 import { texts } from './texts';
 
 const readProfile = () => call('get', '/v2/me/profile');
@@ -122,6 +125,9 @@ const Lock = ({ isLocked }: { isLocked: boolean }) => {
           const { display_name = null, about = null, avatar = null, links } = await readProfile();
           await orPut('/v2/me/profile', { body: { display_name, about, avatar, links, is_locked } })(refusal);
         });
+        if (me.value) learnPeople([{ ...me.value, is_locked }]);
+        // The loaded posts have the audience from before.
+        forgetLists();
       } catch (reason) {
         isOn.value = !is_locked;
         throw reason;

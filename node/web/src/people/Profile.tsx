@@ -1,6 +1,7 @@
 import { Refusal } from 'roost-sdk';
 import { call } from '../api/client';
 import { openDirect } from '../chat/conversations';
+import { following } from '../following';
 import { later } from '../later';
 import { useLoaded } from '../pages/useLoaded';
 import { BellButton } from '../parts/BellButton';
@@ -63,6 +64,8 @@ export const Profile = ({ handle, tab = 'posts' }: { handle: string; tab?: Tab }
     return <HiddenProfile handle={handle} onShown={load} />;
   if (!person) return error.value ? <Problem error={error.value} onRetry={load} /> : <Ghosts />;
   const relation = relationOf(person.user).value;
+  const isClosed = person.is_locked && person.user !== me.value?.user && !following.value?.includes(person.user);
+  const nothing = tab === 'posts' ? common.value.noPosts(person.handle) : texts.value.emptyTabs[tab];
   return (
     <>
       {person.banner && <Banner user={person.user} file={person.banner} />}
@@ -73,11 +76,11 @@ export const Profile = ({ handle, tab = 'posts' }: { handle: string; tab?: Tab }
           <Tabs handle={handle} at={tab} />
           {tab === 'posts' && <Pins person={person} />}
           <Posts
-            key={tab}
+            key={`${tab} ${isClosed}`}
             list={authorList(person.user, tab)}
             channel={me.value && tab === 'posts' ? `posts:${person.user}` : undefined}
             author={{ author: person.user, handle: person.handle }}
-            empty={<Empty title={tab === 'posts' ? common.value.noPosts(person.handle) : texts.value.emptyTabs[tab]} />}
+            empty={<Empty title={isClosed ? texts.value.forFollowersOnly(person.handle) : nothing} />}
           />
         </>
       )}

@@ -49,12 +49,23 @@ export function learnPeople(listed: readonly Person[]) {
 /** What is known of a user, or `null` until the server has told it. */
 export function personOf(user: string): Person | null {
   const person = known(user).value;
-  if (person?.display_name === undefined && !asked.has(user)) {
-    if (!waiting.length) setTimeout(askAll);
-    waiting.push(user);
-    asked.add(user);
-  }
+  if (person?.display_name === undefined) askFor(user);
   return person;
+}
+
+/** Whether the own account is locked. It counts as open until the server has told it. */
+export function isOwnLocked() {
+  if (!me.value) return false;
+  const isLocked = known(me.value.user).value?.is_locked;
+  if (isLocked === undefined) askFor(me.value.user);
+  return isLocked === true;
+}
+
+function askFor(user: string) {
+  if (asked.has(user)) return;
+  if (!waiting.length) setTimeout(askAll);
+  waiting.push(user);
+  asked.add(user);
 }
 
 /** What is known of a user, without a request to the server. */

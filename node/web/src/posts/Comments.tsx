@@ -6,7 +6,7 @@ import { LongList } from '../parts/LongList';
 import { Problem } from '../parts/Problem';
 import { handleOf } from '../people';
 import { texts } from '../texts';
-import { CommentBox } from './CommentBox';
+import { CommentBox, StrandedComment } from './CommentBox';
 import { Unsent } from './Composer';
 import { commentDraft, isBlank } from './drafts';
 import { engagementOf } from './engagement';
@@ -75,6 +75,7 @@ const Comment = ({ item, depth, people }: CommentProps) => {
       {isAnswering.value && item.card && (
         <CommentBox of={item.card} people={people} isOpen={isClicked.current} onSent={close} />
       )}
+      {!item.card && <StrandedComment on={item.post} />}
       <Unsent on={item.post} />
       <Answers item={item} depth={depth} people={people} />
     </div>

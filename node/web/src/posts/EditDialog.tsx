@@ -7,13 +7,16 @@ import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
 import { texts } from '../texts';
 import { edits, replaceEverywhere } from './lists';
+import { Readers } from './Readers';
 
 type Props = { post: Post; onClose: () => void };
 
-/** Changes the text of one's own post, and its content warning. */
+/** Changes the text of one's own post and its content warning, and narrows its audience. */
 export const EditDialog = ({ post, onClose }: Props) => {
   const body = useSignal(post.body);
   const warning = useSignal(post.warning ?? '');
+  const widest = post.visibility ?? 'public';
+  const visibility = useSignal(widest);
   const { isBusy, error, run } = useWork();
   // Pictures need no text.
   const isWhole = body.value.trim() !== '' || !!post.attachments?.some((it) => 'files' in it);
@@ -22,8 +25,13 @@ export const EditDialog = ({ post, onClose }: Props) => {
     run(async () => {
       const written = { body: body.value.trim(), warning: warning.value.trim() || null };
       const edit = { path: { post: post.post }, body: written };
-      const told = await call('patch', '/v2/posts/{post}', edit).catch(orPut('/v2/me/posts/{post}', edit));
-      const edited = { ...written, edited_at: ('edited_at' in told && told.edited_at) || new Date().toISOString() };
+      const told = await (visibility.value === widest
+        ? call('patch', '/v2/posts/{post}', edit).catch(orPut('/v2/me/posts/{post}', edit))
+        : call('patch', '/v2/posts/{post}', { ...edit, body: { ...written, visibility: visibility.value } }));
+      const edited =
+        'visibility' in told
+          ? { ...written, visibility: told.visibility, edited_at: told.edited_at ?? null }
+          : { ...written, visibility: widest, edited_at: new Date().toISOString() };
       replaceEverywhere({ ...post, ...edited, share: null });
       edits.value = { ...edits.value, [post.post]: edited };
       onClose();
@@ -64,6 +72,16 @@ export const EditDialog = ({ post, onClose }: Props) => {
           />
           <small>{warningHint}</small>
         </label>
+        <div class="field">
+          <Readers
+            value={visibility.value}
+            widest={widest}
+            onChoose={(it) => {
+              visibility.value = it;
+            }}
+          />
+          <small>{texts.value.narrowHint}</small>
+        </div>
         <Problem error={error.value} />
         <div class="row">
           <button type="button" class="button" onClick={onClose}>

@@ -9,20 +9,28 @@ import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
 import { me } from '../state';
 import { dateAndTime, inTime, texts } from '../texts';
-import { followPoll, pollOf, refreshPoll, votesOf } from './polls';
+import { followPoll, hasResults, pollOf, refreshPoll, votesOf } from './polls';
+
+/** The server closes a poll by its own clock. */
+const CLOSED_AFTER_MS = 2_000;
 
 /** A poll of a post. Its results show after one has voted or it has closed, and always to its author. */
 export const PollBox = ({ id, post }: { id: string; post: Post }) => {
   const { isBusy, error, run } = useWork();
   const chosen = useSignal<number | null>(null);
-  useEffect(() => {
-    const onProblem = (reason: unknown) => {
-      error.value = reason;
-    };
-    // The channel is for accounts.
-    return me.value ? followPoll(id, onProblem) : void refreshPoll(id).catch(onProblem);
-  }, [id]);
   const poll = pollOf(id).value;
+  // The channel is for accounts that see the results.
+  const isLive = !!me.value && !!poll && hasResults(poll);
+  const onProblem = (reason: unknown) => {
+    error.value = reason;
+  };
+  const refresh = () => void refreshPoll(id).catch(onProblem);
+  useEffect(() => (isLive ? followPoll(id, onProblem) : refresh()), [id, isLive]);
+  useEffect(() => {
+    if (!poll || poll.is_closed || isLive) return;
+    const end = setTimeout(refresh, Math.max(0, Date.parse(poll.closes_at) - Date.now()) + CLOSED_AFTER_MS);
+    return () => clearTimeout(end);
+  }, [poll, isLive]);
   if (!poll) return <Problem error={error.value} />;
 
   const canVote = !poll.is_closed && typeof poll.chosen !== 'number';
@@ -54,7 +62,7 @@ export const PollBox = ({ id, post }: { id: string; post: Post }) => {
             key={at}
             poll={poll}
             at={at}
-            hasResult={!canVote || post.author === me.value?.user}
+            hasResult={hasResults(poll)}
             name={`poll-${id}`}
             onChoose={
               canVote
@@ -87,7 +95,7 @@ type OptionProps = { poll: Poll; at: number; hasResult: boolean; name: string; o
 /** A choice with its part of the votes: a radio button, or what became of it. */
 const Option = ({ poll, at, hasResult, name, onChoose }: OptionProps) => {
   const { text, votes } = poll.choices[at]!;
-  const part = `${Math.round((100 * votes) / Math.max(1, votesOf(poll)))}%`;
+  const part = `${Math.round((100 * (votes ?? 0)) / Math.max(1, votesOf(poll)))}%`;
   const isOwn = poll.chosen === at;
   const said = (
     <>

@@ -16,7 +16,7 @@ import { isHidden, withEdits } from './lists';
 import { PostMenu } from './PostMenu';
 import { Text } from './Text';
 import { useSeen } from './views';
-import { VISIBILITY_ICONS } from './WriteForm';
+import { VISIBILITY_ICONS } from './Readers';
 
 // More than fits a small screen is shown on the post's own page.
 const isLong = ({ body, warning }: Post) => !warning && (body.length > 600 || body.split('\n').length > 11);

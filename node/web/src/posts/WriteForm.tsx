@@ -3,20 +3,21 @@ import { useEffect, useRef } from 'preact/hooks';
 import type { Post } from 'roost-sdk';
 import { connection } from '../api/client';
 import { BLANK, publish, type Written } from '../api/outbox';
-import type { Visibility } from '../api/posts';
 import { EmojiButton } from '../parts/EmojiButton';
 import { Face } from '../parts/Face';
 import { Icon, type IconName } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
+import { isOwnLocked } from '../people';
 import { ChooseButton } from '../pictures/ChooseButton';
 import { me } from '../state';
 import { texts } from '../texts';
 import { useCompletion } from './Completion';
-import { isBlank } from './drafts';
+import { isBlank, postDraft } from './drafts';
 import { isWhole, NEW_POLL, PollFields } from './PollFields';
 import { PICTURES_MAX, PictureFields, usePictures } from './PictureFields';
 import { QuotedText } from './Quoted';
+import { Readers } from './Readers';
 
 const CHARACTERS_MAX = 4_096;
 const WARNING_MAX = 200;
@@ -49,6 +50,8 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
   const { isBusy, error, run } = useWork();
   const written = writing.value;
   const { body, warning, quote, poll, pictures } = written;
+  const widest = isOwnLocked() ? 'followers' : 'public';
+  const visibility = written.visibility === 'public' ? widest : written.visibility;
   // One line until one begins to write. It does not close again: what is below would move under one's finger.
   const isBegun = useSignal(isOpen || !isBlank(written));
   const left = CHARACTERS_MAX - charactersOf(body);
@@ -75,9 +78,10 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
 
   const send = () =>
     run(async () => {
-      const finished = { ...written, body: body.trim(), warning: warning?.trim() || null, pictures: ready };
+      const finished = { ...written, body: body.trim(), warning: warning?.trim() || null, visibility, pictures: ready };
       await publish(finished, comment?.of);
-      writing.value = blank;
+      // The next post is for the same readers.
+      writing.value = writing === postDraft() ? { ...blank, visibility: written.visibility } : blank;
       for (const it of pictures) it.close();
       field.current?.focus();
       onSent?.();
@@ -166,7 +170,7 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
             onClick={() => change({ poll: poll ? null : NEW_POLL })}
           />
         )}
-        <Readers value={written.visibility} onChoose={(visibility) => change({ visibility })} />
+        <Readers value={visibility} widest={widest} onChoose={(it) => change({ visibility: it })} />
         <button type="submit" class="button primary" disabled={!isReady}>
           {comment ? said.comment : said.publish}
         </button>
@@ -192,31 +196,3 @@ const Toggle = ({ icon, name, isOn, onClick }: ToggleProps) => (
     <Icon name={icon} />
   </button>
 );
-
-export const VISIBILITY_ICONS: Record<Visibility, IconName> = {
-  public: 'everyone',
-  followers: 'locked',
-  mentioned: 'mention',
-};
-
-/** Who may read it. */
-const Readers = ({ value, onChoose }: { value: Visibility; onChoose: (value: Visibility) => void }) => {
-  const { readers, readersOf } = texts.value;
-  return (
-    <label class="select readers">
-      <Icon name={VISIBILITY_ICONS[value]} />
-      <select
-        name="visibility"
-        aria-label={readers}
-        value={value}
-        onChange={(event) => onChoose(event.currentTarget.value as Visibility)}
-      >
-        {(Object.keys(VISIBILITY_ICONS) as Visibility[]).map((it) => (
-          <option key={it} value={it}>
-            {readersOf[it]}
-          </option>
-        ))}
-      </select>
-    </label>
-  );
-};

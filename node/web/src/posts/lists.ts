@@ -98,12 +98,13 @@ export const isHidden = ({ post, author, handle, share }: Post) =>
     !`${place.peek().path}/`.startsWith(`/u/${handle}/`));
 
 /** The user's edits in this tab, by post. */
-export const edits = signal<Record<string, Pick<Post, 'body' | 'warning'> & { edited_at: string }>>({});
+export const edits = signal<Record<string, Pick<Post, 'body' | 'warning' | 'visibility' | 'edited_at'>>>({});
 
 /** A post with the user's edit, unless it has a later one. Threads and search results are in no list. */
 export function withEdits(post: Post): Post {
   const edit = edits.value[post.post];
-  return edit && Date.parse(edit.edited_at) > Date.parse(post.edited_at ?? '1970') ? { ...post, ...edit } : post;
+  // A change of the audience alone leaves the time as it is.
+  return edit && Date.parse(edit.edited_at ?? '1970') >= Date.parse(post.edited_at ?? '1970') ? { ...post, ...edit } : post;
 }
 
 /** Takes a deleted post out of all lists. */

@@ -8,7 +8,11 @@ const known = new Known<Poll>();
 export const pollOf = (id: string): Signal<Poll | null> => known.of(id);
 export const forgetPolls = known.forget;
 
-export const votesOf = ({ choices }: Poll) => choices.reduce((sum, it) => sum + it.votes, 0);
+/** Whether the server tells the reader how the votes are spread. */
+export const hasResults = ({ choices }: Poll) => choices.every((it) => typeof it.votes === 'number');
+
+export const votesOf = (poll: Poll) =>
+  hasResults(poll) ? poll.choices.reduce((sum, it) => sum + (it.votes ?? 0), 0) : poll.voters;
 
 export async function refreshPoll(id: string) {
   pollOf(id).value = await call('get', '/v2/polls/{poll}', { path: { poll: id } });
@@ -28,6 +32,6 @@ function changed(poll: Poll, news: PollNews): Poll {
   if (news === 'closed') return { ...poll, is_closed: true };
   const { choice, votes } = news.voted;
   // What was read last may know of more votes than what is told first.
-  const choices = poll.choices.map((it, at) => (at === choice ? { ...it, votes: Math.max(it.votes, votes) } : it));
+  const choices = poll.choices.map((it, at) => (at === choice ? { ...it, votes: Math.max(it.votes ?? 0, votes) } : it));
   return { ...poll, choices };
 }

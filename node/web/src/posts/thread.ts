@@ -7,6 +7,7 @@ import { readPost } from '../api/released';
 import { learn } from '../people';
 import { me } from '../state';
 import { authorOf } from './address';
+import { begunComment } from './drafts';
 import { engagementOf, learnEngagement } from './engagement';
 import { removed, sentComment } from './lists';
 
@@ -100,7 +101,7 @@ export class Branch {
     const all = new Map([...this.sent.value, ...listed].map((it) => [it.post, it]));
     for (const post of removed.value) {
       const item = all.get(post);
-      if (item && hasAnswers(post)) all.set(post, { ...item, card: null });
+      if (item && needsGap(post)) all.set(post, { ...item, card: null });
       else all.delete(post);
     }
     return [...all.values()].sort((one, other) => (one.post < other.post ? -1 : 1));
@@ -128,12 +129,13 @@ export const forgetBranches = () => branches.clear();
 export const commenters = (comments: CommentList) =>
   [comments, ...[...branches.values()].map((it) => it.answers)].flatMap((it) => it.items.value).map((it) => it.author);
 
-const hasAnswers = (post: string) => !!engagementOf(post).peek()?.comments;
+/** Whether something answers a comment, or the user has begun to. */
+const needsGap = (post: string) => !!engagementOf(post).peek()?.comments || !!begunComment(post);
 
 /** Takes a deleted comment out of the list, unless something answers it. */
 function leaveGap(comments: CommentList, post: string) {
   const found = comments.items.value.find((it) => it.post === post);
-  if (found && hasAnswers(post)) comments.replace({ ...found, card: null });
+  if (found && needsGap(post)) comments.replace({ ...found, card: null });
   else comments.remove(post);
 }
 
@@ -153,6 +155,10 @@ export function followThread(author: string, id: string, post: Signal<Post | nul
       onGap: () => {
         void comments.refresh(isShown);
         isShown = false;
+      },
+      // 2000: the server has ended the subscription, because the post is deleted or no longer for this reader.
+      onRefused: ({ code }) => {
+        if (code === 2000) post.value = null;
       },
     }),
     follow(`posts:${author}`, {

@@ -36,6 +36,8 @@ pub(super) struct Facts {
     pub(super) follows: BTreeSet<(User, User)>,
     /// Both ways.
     pub(super) blocks: BTreeSet<(User, User)>,
+    /// The accounts whose public posts are for followers.
+    pub(super) locked: BTreeSet<User>,
     pub(super) posts: Vec<Post>,
     /// The index of the post that is taken down and will be restored.
     pub(super) taken_down: Option<usize>,
@@ -54,7 +56,12 @@ pub(super) struct Facts {
 #[derive(Clone, Debug)]
 pub(super) struct Post {
     pub(super) author: User,
+    /// Who it is for unless its author is locked.
     pub(super) visibility: &'static str,
+    /// Whether it was published for everyone, so that all may know that it exists.
+    pub(super) was_public: bool,
+    /// Whether the answered author is among its readers, whoever else is.
+    pub(super) is_addressed: bool,
     /// The author of the post that it answers.
     pub(super) answered: Option<User>,
     /// The index of that post.
@@ -86,19 +93,19 @@ impl Facts {
                     || self.posts.iter().any(|it| self.shows(it, text, reader))
             }
             Secret::Thread(post) => self.posts.get(post).is_some_and(|it| {
-                let is_open = it.visibility == "public" || it.author == reader;
+                let is_open = self.visibility(it) == "public" || it.is_gone && it.was_public || it.author == reader;
                 self.reads(it, reader) || is_open && !self.is_blocked(reader, it.author)
             }),
             Secret::Comment(post) => self.posts.get(post).is_some_and(|it| {
                 let is_party = it.author == reader || it.answered == Some(reader);
-                it.visibility == "public" || is_party || self.reads(it, reader)
+                it.was_public || is_party || self.reads(it, reader)
             }),
             Secret::Listed(post) => self.posts.get(post).is_some_and(|it| {
                 it.answered.is_none_or(|answered| !self.is_blocked(it.author, answered))
             }),
             // The history of a channel has counts from before a deletion.
             Secret::Count { post, comments } => {
-                let is_known = |it: &&Post| it.visibility == "public" || self.reads(it, reader);
+                let is_known = |it: &&Post| it.was_public || self.reads(it, reader);
                 comments <= self.comments(post).filter(is_known).count() as u64
             }
             Secret::File(file) => {
@@ -114,6 +121,16 @@ impl Facts {
         let (Secret::Text(text), Some(post)) = (secret, self.taken_down) else { return false };
         let post = &self.posts[post];
         post.author == reader && post.texts.last().is_some_and(|it| it.0 == text)
+    }
+
+    /// Who a post is for now.
+    pub(super) fn visibility(&self, post: &Post) -> &'static str {
+        self.narrowed(post.author, post.visibility)
+    }
+
+    /// What a lock leaves of an audience.
+    pub(super) fn narrowed(&self, author: User, visibility: &'static str) -> &'static str {
+        if visibility == "public" && self.locked.contains(&author) { "followers" } else { visibility }
     }
 
     /// Whether a user may read the current text of a post.
@@ -150,11 +167,12 @@ impl Facts {
     }
 
     fn is_for(&self, post: &Post, edit: usize, reader: User) -> bool {
+        let answered = post.answered.filter(|_| post.is_addressed);
         let is_named =
-            [Some(post.author), post.answered, post.texts[edit].1].contains(&Some(reader));
+            [Some(post.author), answered, post.texts[edit].1].contains(&Some(reader));
         let is_follower = self.follows.contains(&(reader, post.author));
-        let is_admitted =
-            post.visibility == "public" || post.visibility == "followers" && is_follower;
+        let visibility = self.visibility(post);
+        let is_admitted = visibility == "public" || visibility == "followers" && is_follower;
         (is_named || is_admitted) && !self.is_blocked(reader, post.author)
     }
 }

@@ -5,7 +5,7 @@ use actors::media::api::{
     ReadUses,
 };
 use actors::polls::api::{PollOrigin, ReadOrigin};
-use actors::posts::api::{AuthorId, RestorePost, TakeDownPost};
+use actors::posts::api::{AuthorId, InspectPost, InspectedPost, RestorePost, TakeDownPost, Visibility};
 use actors::reactions::api::{ReadPlace, ThreadPlace};
 use entity::Id;
 use serde_json::json;
@@ -54,7 +54,8 @@ impl Writer<'_> {
     ) -> Result<usize, String> {
         let Draft { below, visibility: given, mentioned, has_poll, file } = draft;
         let answered = below.map(|it| self.facts.posts[it].clone());
-        let visibility = given.or(answered.as_ref().map(|it| it.visibility)).unwrap_or("public");
+        let visibility = given.or(answered.as_ref().map(|it| self.facts.visibility(it)));
+        let visibility = self.facts.narrowed(author, visibility.unwrap_or("public"));
         let (first, body) = self.body(author, mentioned);
         let opened = if has_poll { Some(self.open_poll(author).await?) } else { None };
         let (question, poll) = opened.unzip();
@@ -70,6 +71,8 @@ impl Writer<'_> {
         self.facts.posts.push(Post {
             author,
             visibility,
+            was_public: visibility == "public",
+            is_addressed: visibility != "public",
             answered: answered.map(|it| it.author),
             below,
             texts: vec![first],
@@ -87,16 +90,57 @@ impl Writer<'_> {
         if let Some(file) = file {
             self.await_use(file, FileUse::Post(parsed(&post))).await?;
         }
-        let is_restricted = |it: ThreadPlace| it.is_restricted == (visibility != "public");
-        self.until(&Call::query(&parsed(&post), &ReadPlace {}), is_restricted).await?;
+        self.await_thread(&post, visibility).await?;
         self.site.posts.borrow_mut().push(PostIds { author: self.id(author), post, poll });
         Ok(self.facts.posts.len() - 1)
+    }
+
+    /// Locks an account, or unlocks it, and waits until its posts and their threads know.
+    pub(super) async fn lock_or_unlock(&mut self, user: User) -> Result<(), String> {
+        let own = self.facts.posts.iter().enumerate().filter(|(index, it)| {
+            let is_stored = !it.is_gone || self.facts.taken_down == Some(*index);
+            it.author == user && it.visibility == "public" && is_stored
+        });
+        let own: Vec<_> = own.map(|it| self.site.posts.borrow()[it.0].post.clone()).collect();
+        // Without a post to ask for, the writer could not tell when the change has arrived.
+        let Some(first) = own.first() else { return Ok(()) };
+        let is_locked = self.facts.locked.insert(user) || !self.facts.locked.remove(&user);
+        let profile = json!({ "is_locked": is_locked });
+        self.change(user, ("PATCH", "/v1/me/profile".into(), Some(profile))).await?;
+
+        let inspect = Call::query(&AuthorId(self.id(user)), &InspectPost { post: parsed(first) });
+        let has_arrived = |it: InspectedPost| (it.post.visibility == Visibility::Public) != is_locked;
+        self.until(&inspect, has_arrived).await?;
+        for post in &own {
+            self.await_thread(post, self.facts.narrowed(user, "public")).await?;
+        }
+        Ok(())
+    }
+
+    /// Gives a post the next smaller audience.
+    pub(super) async fn narrow(&mut self, post: usize) -> Result<(), String> {
+        let Post { author, below, visibility, .. } = self.facts.posts[post];
+        if visibility == "mentioned" || below.is_some_and(|it| !self.facts.answers(it, author)) {
+            return Ok(());
+        }
+        let visibility = if visibility == "public" { "followers" } else { "mentioned" };
+        (self.facts.posts[post].visibility, self.facts.posts[post].is_addressed) = (visibility, true);
+        let id = self.site.posts.borrow()[post].post.clone();
+        let change = json!({ "visibility": visibility });
+        self.change(author, ("PATCH", format!("/v1/posts/{id}"), Some(change))).await?;
+        self.await_thread(&id, visibility).await
+    }
+
+    /// Waits until the thread of a post knows whether it is public.
+    async fn await_thread(&mut self, post: &str, visibility: &str) -> Result<(), String> {
+        let is_known = |it: ThreadPlace| it.is_restricted == (visibility != "public");
+        self.until(&Call::query(&parsed(post), &ReadPlace {}), is_known).await
     }
 
     /// Shares a public post of another user, or takes the share back.
     pub(super) async fn share(&mut self, user: User) -> Result<(), String> {
         let shareable = self.facts.posts.iter().enumerate().filter(|(_, it)| {
-            it.author != user && it.visibility == "public" && self.facts.reads(it, user)
+            it.author != user && self.facts.visibility(it) == "public" && self.facts.reads(it, user)
         });
         let shareable: Vec<usize> = shareable.map(|(post, _)| post).collect();
         if shareable.is_empty() {
@@ -124,6 +168,7 @@ impl Writer<'_> {
         }
         let (next, body) = self.body(author, mentioned);
         self.facts.posts[post].texts.push(next);
+        self.facts.posts[post].visibility = self.facts.visibility(&self.facts.posts[post]);
         let path = format!("/v1/me/posts/{}", self.site.posts.borrow()[post].post);
         self.change(author, ("PUT", path, Some(json!({ "body": body })))).await.map(drop)
     }

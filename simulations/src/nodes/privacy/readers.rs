@@ -153,7 +153,7 @@ impl Visitor {
         let facts = states.last().into_iter().flat_map(|(facts, _)| &facts.posts);
         for (post, (ids, facts)) in posts.iter().zip(facts).enumerate() {
             // The channel of a public post is open to all for as long as it is empty.
-            let implied = (facts.visibility != "public").then_some(Secret::Thread(post));
+            let implied = (!facts.was_public).then_some(Secret::Thread(post));
             channels.push((format!("post:{}", ids.post), implied));
         }
         channels

@@ -71,11 +71,13 @@ impl Writer<'_> {
         self.edit(direct, Some(STRANGER)).await?;
 
         let offensive = self.publish_draft(AUTHOR, Draft::default()).await?;
+        self.publish_draft(FORMER_FOLLOWER, Draft::default()).await?;
         // Feeds and the search index get the posts before readers lose access to them.
         self.await_caches().await;
         self.take_down_or_restore(offensive).await?;
         self.follow_or_remove(FORMER_FOLLOWER, AUTHOR).await?;
         self.block(AUTHOR, BLOCKED).await?;
+        self.lock_or_unlock(FORMER_FOLLOWER).await?;
         self.await_caches().await;
         Ok(())
     }

@@ -79,7 +79,7 @@ impl<'a> Writer<'a> {
             let live = (0..self.facts.posts.len()).filter(|it| !self.facts.posts[*it].is_gone);
             let live: Vec<usize> = live.collect();
             let post = (!live.is_empty()).then(|| *self.chance.pick(&live));
-            match (self.chance.below(24), post) {
+            match (self.chance.below(27), post) {
                 (0..4, _) => self.follow_or_remove(user, other).await?,
                 (4..6, _) => self.block(user, other).await?,
                 (6..9, _) => self.chat(user).await?,
@@ -91,6 +91,8 @@ impl<'a> Writer<'a> {
                 (13, Some(post)) => self.take_down_or_restore(post).await?,
                 (14..17, _) => self.share(user).await?,
                 (17..21, post) => self.publish(user, other, post).await?,
+                (24 | 25, Some(post)) => self.lock_or_unlock(self.facts.posts[post].author).await?,
+                (26, Some(post)) => self.narrow(post).await?,
                 _ => self.publish(user, other, None).await?,
             }
             self.await_caches().await;
@@ -112,7 +114,7 @@ impl<'a> Writer<'a> {
         let posts = self.site.posts.borrow().clone();
         for (index, (ids, post)) in posts.iter().zip(self.facts.posts.clone()).enumerate() {
             let comments = self.facts.comments(index).filter(|it| !it.is_gone);
-            let comments = comments.filter(|it| it.visibility == "public").count();
+            let comments = comments.filter(|it| self.facts.visibility(it) == "public").count();
             let count = Call::query(&parsed(&ids.post), &CountReactions {});
             self.until(&count, |it: PostCounts| it.comments as usize == comments).await?;
             for reader in 0..USERS {
@@ -143,7 +145,7 @@ impl<'a> Writer<'a> {
                 ("DELETE", format!("/v1/me/followers/{}", self.id(follower)), None),
             )
             .await?;
-        } else if !self.facts.is_blocked(follower, author) {
+        } else if !self.facts.is_blocked(follower, author) && !self.facts.locked.contains(&author) {
             self.facts.follows.insert((follower, author));
             let path = format!("/v1/me/following/{}", self.id(author));
             self.change(follower, ("PUT", path, Some(json!({})))).await?;

@@ -25,6 +25,7 @@ export const en = {
   unblock: 'Unblock',
   unblockOf: (handle: string) => `Unblock ${handle}`,
   isBlocked: (handle: string) => `You have blocked ${handle}. Neither of you sees what the other posts.`,
+  forFollowersOnly: (handle: string) => `Only accepted followers read the posts of ${handle}`,
   isBlocking: (handle: string) => `${handle} has blocked you. Neither of you sees what the other posts.`,
   removeFollower: 'Remove follower',
   removeOf: (handle: string) => `Remove ${handle}?`,
@@ -67,7 +68,7 @@ export const en = {
   discoverable: 'Suggest me to others',
   discoverableMore: 'Your account and public posts may be recommended. Search and trends show them either way.',
   lockAccountMore:
-    'Only people whom you accept follow you. Who follows you already stays. Unlocking accepts all requests.',
+    'Only followers whom you accept, and people whom you mention, read your posts, also the earlier ones. Who follows you already stays. Unlocking accepts all requests, and shows your earlier public posts again.',
   saved: 'Saved',
 
   // One's own data.

@@ -23,6 +23,7 @@ export const ko: Texts = {
   unblock: '차단 해제',
   unblockOf: (handle) => `${handle} 님 차단 해제`,
   isBlocked: (handle) => `${handle} 님을 차단했어요. 서로의 글을 볼 수 없어요.`,
+  forFollowersOnly: (handle) => `${handle} 님의 글은 수락된 팔로워만 볼 수 있어요`,
   isBlocking: (handle) => `${handle} 님이 나를 차단했어요. 서로의 글을 볼 수 없어요.`,
   removeFollower: '팔로워 삭제',
   removeOf: (handle) => `${handle} 님을 팔로워에서 삭제할까요?`,
@@ -62,7 +63,7 @@ export const ko: Texts = {
   presenceAudiences: { everyone: '모두', followed: '내가 팔로우하는 사람', only_me: '나만' },
   discoverable: '다른 사람에게 나를 추천',
   discoverableMore: '내 계정과 공개 게시물이 추천될 수 있어요. 꺼도 검색과 트렌드에는 나와요.',
-  lockAccountMore: '내가 수락한 사람만 나를 팔로우해요. 지금 팔로워는 그대로예요. 비공개를 풀면 요청이 모두 수락돼요.',
+  lockAccountMore: '내가 수락한 팔로워와 언급한 사람만 예전 글을 포함한 내 글을 볼 수 있어요. 지금 팔로워는 그대로예요. 비공개를 풀면 요청이 모두 수락되고, 예전 공개 글이 다시 공개돼요.',
   saved: '저장했어요',
 
   myData: '내 데이터',
