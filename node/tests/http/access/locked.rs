@@ -58,7 +58,9 @@ async fn publish(author: &Person<'_>, mut post: Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn strangers_find_nothing_of_a_locked_account() {
-    let rig = Rig::start(&quick().with("settings", "posts.public_feed", 1)).await;
+    let mut config = quick();
+    config.settings.insert("posts.public_feed".to_owned(), 1);
+    let rig = Rig::start(&config).await;
     let [ann, ben, cho] = three(&rig).await;
     ben.does(&format!("PUT /v1/me/following/{}", ann.id), NONE).await;
     cho.does(&format!("PUT /v1/me/following/{}", ben.id), NONE).await;
