@@ -101,6 +101,17 @@ fn the_backfill_applies_a_lock_of_release_4() {
 }
 
 #[test]
+fn a_poll_of_a_locked_account_is_for_its_followers_before_a_post_shows_it() {
+    let world = &mut three(0);
+    lock(world, true);
+    let open = json!({ "question": "Tea?", "choices": ["Yes", "No"], "lasting_seconds": 600 });
+    let poll = ask(world, AUTHOR, "POST /v1/polls", &open)["poll"].take();
+    let line = format!("GET /v1/polls/{}", poll.as_str().unwrap());
+    assert_eq!(request(world, STRANGER, &line, &json!({})), Err((404, "poll_unknown")));
+    assert_eq!(tell(world, FOLLOWER, &line)["question"], "Tea?");
+}
+
+#[test]
 fn an_edit_narrows_the_audience_and_never_widens_it() {
     let world = &mut three(0);
     let top = publish(world, STRANGER, &json!({ "body": "Tea?" }));

@@ -85,7 +85,8 @@ impl Answer<ReadOrigin> for Poll {
     }
 }
 
-/// Refuses a reader who may not see a poll or vote in it. One that no post shows is for all accounts that have its id.
+/// Refuses a reader who may not see a poll or vote in it. One that no post shows is for all accounts that have its id,
+/// or for the followers of a locked owner.
 pub(super) fn check_readable(
     poll: PollId,
     mut reader: Reader,
@@ -99,7 +100,7 @@ pub(super) fn check_readable(
         reader.check_blocked(owner, cx)?;
     }
     let is_readable = if posts.is_empty() {
-        reader.user().is_some()
+        reader.user().is_some() && owner.map_or(Ok(true), |it| reader.is_locked_out(it, cx).map(|it| !it))?
     } else {
         !reader.look_up(&posts, cx)?.is_empty()
     };

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::accounts::api::UserId;
+use base::accounts::api::{Profile, UserId};
 use entity::operation::Answers;
 use entity::search::Readers;
 use entity::{Answer, Caller, Context, Id, Kind, Never, Operating, Query, Stop, data};
@@ -144,6 +144,18 @@ impl Reader {
     pub fn check_blocked(&self, user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let is_blocked = !self.blocked(BTreeSet::from([user]), cx)?.is_empty();
         if is_blocked { Err(BlockedError::Blocked.into()) } else { Ok(()) }
+    }
+
+    /// Whether an account is locked, and the reader is neither that account nor one of its followers.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn is_locked_out(&self, of: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        let is_locked = self.ask(vec![(of, Profile {})], cx)?.into_iter().flatten().any(|it| it.is_locked);
+        let Some(user) = self.user.filter(|_| is_locked) else { return Ok(is_locked) };
+        let follows = self.ask(vec![(AuthorId(of), IsFollowedBy { user })], cx)?;
+        Ok(user != of && !follows.into_iter().flatten().any(|it| it.is_followed))
     }
 
     /// Which of some users are on the other side of a block.

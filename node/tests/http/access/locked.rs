@@ -39,7 +39,7 @@ async fn leaks(rig: &Rig, reader: &Person<'_>, ways: &[BTreeSet<String>; 2]) -> 
     for address in &ways[0] {
         let line = format!("GET {address}");
         let answers = [reader.send(&line, NONE).await, rig.send(ask(&line)).await];
-        found.extend(answers.iter().any(|it| it.body.contains(MARKER)).then_some(line));
+        found.extend(answers.iter().any(|it| it.text().contains(MARKER)).then_some(line));
     }
     for channel in &ways[1] {
         let heard = reader.recalls(channel).await + &reader.recovers(channel).await;
