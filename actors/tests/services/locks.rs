@@ -123,7 +123,8 @@ fn an_edit_narrows_the_audience_and_never_widens_it() {
         let changed = request(world, AUTHOR, &line, &json!({ "visibility": visibility }));
         world.settle();
         let line = format!("GET /v1/posts/{post}");
-        changed.map(|_| [FOLLOWER, STRANGER].map(|it| request(world, it, &line, &json!({})).is_ok()))
+        changed
+            .map(|_| [FOLLOWER, STRANGER].map(|it| request(world, it, &line, &json!({})).is_ok()))
     };
     assert_eq!(narrow(world, &post, "followers"), Ok([true, false]));
     assert_eq!(narrow(world, &post, "public"), Err((409, "post_audience_widened")));

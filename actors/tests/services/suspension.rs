@@ -11,8 +11,8 @@ use actors::posts::api::{
     AuthorId, BarTag, IndexPosts, Publish, RestorePost, TagName, TakeDownPost,
 };
 use actors::search::api::{
-    BlockSuggestion, BlocklistId, ForgetSearches, IsSuggested, NoteSearches, QueryCounterId, Searched, SearcherId,
-    UnblockSuggestion,
+    BlockSuggestion, BlocklistId, ForgetSearches, IsSuggested, NoteSearches, QueryCounterId,
+    Searched, SearcherId, UnblockSuggestion,
 };
 use entity::{Caller, Channel, Release};
 use serde_json::{Value, json};

@@ -5,11 +5,11 @@ use entity::{Answer, Context, Data, Handle, Id, Table, Time, data};
 
 use crate::accounts::Account;
 use crate::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, Standing, UserId};
+use crate::accounts::lock::lock_changed;
 use crate::accounts::profile_text::{check_line, check_paragraphs, check_url};
 use crate::accounts::refusals::PutProfileError;
 use crate::accounts::released::{NameRowV1, PatchProfileV1, UserProfileV1};
 use crate::accounts::standing::standing;
-use crate::accounts::lock::lock_changed;
 use crate::custom::Custom;
 use crate::released::RELEASE_5;
 use crate::version::{field, is_outdated};

@@ -5,8 +5,9 @@ use entity::{Method, Permission, Route, Service};
 
 use crate::accounts::api::{
     AccountClosed, AccountCustomChanged, AccountNameChanged, AccountOpened, AddReservedHandle,
-    EndSession, FindOwner, HandleChanged, ListReservedHandles, LockChanged, PasswordChanged, ReadExternalId,
-    ReadProfile, ReadSecondFactor, RemoveReservedHandle, SessionsEnded, StandingChanged,
+    EndSession, FindOwner, HandleChanged, ListReservedHandles, LockChanged, PasswordChanged,
+    ReadExternalId, ReadProfile, ReadSecondFactor, RemoveReservedHandle, SessionsEnded,
+    StandingChanged,
 };
 use crate::accounts::change_handle::PutHandle;
 use crate::accounts::change_password::PutPassword;

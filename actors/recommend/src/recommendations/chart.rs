@@ -4,8 +4,8 @@ use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, data};
 
 use crate::recommendations::api::{
-    CHART_AUTHOR_MAX, CHART_MAX, ChartId, Charts, CorrectHeat, EnterChart, HotPost, HotPosts, LeaveChart,
-    ListChart, TASTE_SINCE,
+    CHART_AUTHOR_MAX, CHART_MAX, ChartId, Charts, CorrectHeat, EnterChart, HotPost, HotPosts,
+    LeaveChart, ListChart, TASTE_SINCE,
 };
 use crate::recommendations::top::{Hottest, Top, list};
 

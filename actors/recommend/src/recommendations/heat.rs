@@ -25,7 +25,11 @@ impl Heat {
     #[must_use]
     pub fn minus(self, part: Self) -> Self {
         let left = 1.0 - part.weight(self.0);
-        if left > 0.0 { Self(self.0 - HALF_LIFE.mul_f64(left.log2().abs())) } else { Self::default() }
+        if left > 0.0 {
+            Self(self.0 - HALF_LIFE.mul_f64(left.log2().abs()))
+        } else {
+            Self::default()
+        }
     }
 
     /// The number of new views that weigh as much at a time.

@@ -13,7 +13,8 @@ use social::posts::api::{
 
 use crate::recommendations::api::{
     ChartId, Dismiss, EnterChart, EraseViewer, GetDiscoverability, Heat, HotPost, LeaveChart,
-    NoteVideoView, ReturnToChart, SetDiscoverability, SuspendViews, Undismiss, ViewRecorded, ViewerId,
+    NoteVideoView, ReturnToChart, SetDiscoverability, SuspendViews, Undismiss, ViewRecorded,
+    ViewerId,
 };
 use crate::recommendations::chart::Chart;
 use crate::recommendations::recommend::Recommend;

@@ -4,9 +4,9 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::recommendations::api::{
-    Audience, COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, CorrectHeat, MarkViewer, CountCovisit, CountTaste,
-    CountViewer, EnterChart, ExpireViews, Heat, HotPost, HotPosts, ListCovisits, ReadAudience,
-    ViewedPosts,
+    Audience, COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, CorrectHeat, CountCovisit,
+    CountTaste, CountViewer, EnterChart, ExpireViews, Heat, HotPost, HotPosts, ListCovisits,
+    MarkViewer, ReadAudience, ViewedPosts,
 };
 use crate::recommendations::audience::AUDIENCE_VIEWERS_MAX;
 use crate::recommendations::top::{Hottest, Top, list};
@@ -66,7 +66,8 @@ impl Handle<MarkViewer> for ViewedPost {
         if mark.is_suspended {
             self.viewers = self.viewers.saturating_sub(1);
             // Rounding would leave some heat of the last viewer.
-            self.heat = if self.viewers == 0 { Heat::default() } else { self.heat.minus(Heat(mark.at)) };
+            self.heat =
+                if self.viewers == 0 { Heat::default() } else { self.heat.minus(Heat(mark.at)) };
         } else {
             self.viewers = self.viewers.saturating_add(1);
             self.heat = self.heat.plus(Heat(mark.at));

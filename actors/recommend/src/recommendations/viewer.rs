@@ -70,8 +70,7 @@ impl Handle<NoteViews> for Viewer {
         let mut history = seen(cx);
         let is_counting = cx.release() >= SINCE && !is_suspended(cx);
         for CheckedView { view, is_counted } in note.views {
-            if is_counted && is_counting && history.iter().all(|it| it.post != view.post)
-            {
+            if is_counted && is_counting && history.iter().all(|it| it.post != view.post) {
                 history.insert(0, count(view, &history, cx));
             }
             let (item, kind) = match view.video {

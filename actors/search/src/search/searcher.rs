@@ -10,9 +10,9 @@ use entity::{Answer, Context, Entity, Gather, Handle, Never, Release, Time, data
 use unicode_normalization::UnicodeNormalization;
 
 use crate::search::api::{
-    CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, ListSearches, MarkSearch, MarkSearcher,
-    NoteSearches, QueryCounterId, REMEMBERED_CHARS_MAX, RecentSearch, RecentSearches, SampleOneIn,
-    Searched, Searchers, SuspendSearches, UserSearched,
+    CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, ListSearches, MarkSearch,
+    MarkSearcher, NoteSearches, QueryCounterId, REMEMBERED_CHARS_MAX, RecentSearch, RecentSearches,
+    SampleOneIn, Searched, Searchers, SuspendSearches, UserSearched,
 };
 
 /// A repeat of a search counts after so long.

@@ -71,7 +71,9 @@ fn has_edits(items: &[FeedItem]) -> bool {
 /// The posts and shares that have come or changed with some items.
 pub(super) fn posts<'a>(items: impl Iterator<Item = &'a FeedItem>) -> Vec<PostRef> {
     let posts = items.filter_map(|it| match *it {
-        FeedItem::Post { author, post, .. } | FeedItem::Edited { author, post } => Some(PostRef { author, post }),
+        FeedItem::Post { author, post, .. } | FeedItem::Edited { author, post } => {
+            Some(PostRef { author, post })
+        }
         FeedItem::Withdrawn { .. } => None,
     });
     posts.collect()

@@ -5,9 +5,9 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::feeds::api::{
-    AnnouncePulled, AuthorPulled, Backlog, BacklogSize, Deliver, DeliverEdit, DeliverShare, FanOuts, FeedId,
-    FollowersPage, FollowersPageError, LISTING_RETRY, ListAgain, ListingRefused, Spread,
-    SpreadEdit, SpreadError, SpreadShare, SpreadWithdrawn, TASKS_MAX, Withdraw,
+    AnnouncePulled, AuthorPulled, Backlog, BacklogSize, Deliver, DeliverEdit, DeliverShare,
+    FanOuts, FeedId, FollowersPage, FollowersPageError, LISTING_RETRY, ListAgain, ListingRefused,
+    Spread, SpreadEdit, SpreadError, SpreadShare, SpreadWithdrawn, TASKS_MAX, Withdraw,
 };
 use crate::posts::api::{AuthorId, ListFollowers, PostId};
 
@@ -103,7 +103,11 @@ impl Handle<SpreadWithdrawn> for FanOut {
 }
 
 impl Handle<SpreadEdit> for FanOut {
-    fn handle(&mut self, spread: SpreadEdit, cx: &mut Context<'_, Self>) -> Result<(), SpreadError> {
+    fn handle(
+        &mut self,
+        spread: SpreadEdit,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), SpreadError> {
         self.add(Task::Edit { post: spread.post }, cx)
     }
 }

@@ -7,8 +7,8 @@ use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, Table, Upgrade, data};
 
 use crate::feeds::api::{
-    AuthorPulled, Deliver, DeliverEdit, DeliverShare, EXAMINED_MAX, FeedEntry, FeedId, FeedPage, Feeds,
-    ITEMS_MAX, PULLED_AUTHORS_MAX, Page, PulledAuthorList, PulledAuthors, Withdraw,
+    AuthorPulled, Deliver, DeliverEdit, DeliverShare, EXAMINED_MAX, FeedEntry, FeedId, FeedPage,
+    Feeds, ITEMS_MAX, PULLED_AUTHORS_MAX, Page, PulledAuthorList, PulledAuthors, Withdraw,
 };
 use crate::feeds::gaps::{self, GapEnds, Gaps, TakenIn};
 use crate::feeds::hidden::{HiddenAuthors, is_hidden};
@@ -123,9 +123,10 @@ impl Upgrade<FeedItemV1> for FeedItem {
 
     fn down(&self) -> FeedItemV1 {
         match *self {
-            Self::Post { author, post, .. } => FeedItemV1::Post { author, post },
+            Self::Post { author, post, .. } | Self::Edited { author, post } => {
+                FeedItemV1::Post { author, post }
+            }
             Self::Withdrawn { author, post } => FeedItemV1::Withdrawn { author, post },
-            Self::Edited { author, post } => FeedItemV1::Post { author, post },
         }
     }
 }

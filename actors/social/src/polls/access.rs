@@ -100,7 +100,8 @@ pub(super) fn check_readable(
         reader.check_blocked(owner, cx)?;
     }
     let is_readable = if posts.is_empty() {
-        reader.user().is_some() && owner.map_or(Ok(true), |it| reader.is_locked_out(it, cx).map(|it| !it))?
+        reader.user().is_some()
+            && owner.map_or(Ok(true), |it| reader.is_locked_out(it, cx).map(|it| !it))?
     } else {
         !reader.look_up(&posts, cx)?.is_empty()
     };

@@ -30,7 +30,8 @@ pub enum PollEvent {
 impl Channel for PollChannel {
     const NAME: &'static str = "poll";
     const KEY: &'static str = "poll";
-    const ABOUT: &'static str = "The votes of a poll as they are counted, and its end, for its owner and its voters.";
+    const ABOUT: &'static str =
+        "The votes of a poll as they are counted, and its end, for its owner and its voters.";
     const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::Shared;
     type Kind = Polls;

@@ -62,7 +62,8 @@ impl Operation for ReadPoll {
         let has_results = shows_results(self.poll, &view, cx)?;
         let PollView { question, choices, closes_at, is_closed, chosen } = view;
         let voters = choices.iter().map(|it| it.votes).sum();
-        let shown = |Choice { text, votes }| ShownChoice { text, votes: has_results.then_some(votes) };
+        let shown =
+            |Choice { text, votes }| ShownChoice { text, votes: has_results.then_some(votes) };
         let choices = choices.into_iter().map(shown).collect();
         Ok(ShownPoll { question, choices, voters, closes_at, is_closed, chosen })
     }

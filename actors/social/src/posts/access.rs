@@ -152,7 +152,8 @@ impl Reader {
     ///
     /// [`Stop::Suspended`]
     pub fn is_locked_out(&self, of: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        let is_locked = self.ask(vec![(of, Profile {})], cx)?.into_iter().flatten().any(|it| it.is_locked);
+        let is_locked =
+            self.ask(vec![(of, Profile {})], cx)?.into_iter().flatten().any(|it| it.is_locked);
         let Some(user) = self.user.filter(|_| is_locked) else { return Ok(is_locked) };
         let follows = self.ask(vec![(AuthorId(of), IsFollowedBy { user })], cx)?;
         Ok(user != of && !follows.into_iter().flatten().any(|it| it.is_followed))

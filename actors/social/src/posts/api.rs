@@ -19,13 +19,13 @@ pub use crate::posts::backfill::{MeasureGap, PostIds, PostIdsPage};
 pub use crate::posts::card::{PostCard, cards, current_cards, current_posts, look_up_for_feed};
 pub use crate::posts::edit::{ChangePost, NarrowPost};
 pub use crate::posts::events::{
-    PostCommented, PostDeleted, PostEdited, PostMentioned, PostNarrowed, PostPublished, PostRestored,
-    PostTakenDown,
+    PostCommented, PostDeleted, PostEdited, PostMentioned, PostNarrowed, PostPublished,
+    PostRestored, PostTakenDown,
 };
 pub use crate::posts::followers::{FindFollowers, FollowerList};
 pub use crate::posts::index::{
-    AreLocksAnnounced, NoteLocksAnnounced, BucketId, FindAuthor, INDEX_SINCE, IndexPosts, IndexedPage, NoteAuthor, NoteIndexedSlots,
-    ReadIndexedSlots,
+    AreLocksAnnounced, BucketId, FindAuthor, INDEX_SINCE, IndexPosts, IndexedPage, NoteAuthor,
+    NoteIndexedSlots, NoteLocksAnnounced, ReadIndexedSlots,
 };
 pub use crate::posts::lock::{SetLocked, SweepLock};
 pub use crate::posts::new_post::{PublishWithCustom, mentioned};
@@ -38,7 +38,10 @@ use crate::posts::released::{FoundV2, PostViewV2, PostsPageV2};
 pub use crate::posts::settings::{PublicFeed, PullAboveFollowers};
 pub use crate::posts::shares::{AddShare, RemoveShare};
 pub use crate::posts::suspension::{MarkFollower, SetSuspended, SweepAuthor};
-pub use crate::posts::tag::{AddToTag, BarTag, ReadUsage, RemoveFromTag, TaggedPage, TaggedPosts, TagUsage, USAGE_AUTHORS_MAX};
+pub use crate::posts::tag::{
+    AddToTag, BarTag, ReadUsage, RemoveFromTag, TagUsage, TaggedPage, TaggedPosts,
+    USAGE_AUTHORS_MAX,
+};
 pub use crate::posts::take_down::{
     InspectPost, InspectPosts, InspectedPost, RestorePost, TakeDownPost,
 };

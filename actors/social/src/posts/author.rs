@@ -8,8 +8,8 @@ use entity::registry::{Items, Rows};
 use entity::{Command, Context, Entity, Handle, Never, Stream, Table, data};
 
 use crate::feeds::api::{
-    AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, FanOutId, FanOuts, FeedId, Feeds,
-    DeliverEdit, FollowersPage, Spread, SpreadEdit, SpreadWithdrawn, Withdraw,
+    AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, DeliverEdit, FanOutId, FanOuts,
+    FeedId, Feeds, FollowersPage, Spread, SpreadEdit, SpreadWithdrawn, Withdraw,
 };
 use crate::posts::api::{
     AddFollower, Authors, Delete, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX, ListFollowers,

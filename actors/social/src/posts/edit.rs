@@ -12,13 +12,15 @@ use markup::{mentions, tags};
 use crate::feeds::api::{DeliverEdit, Withdraw};
 use crate::posts::api::{
     AddToTag, EDITS_MAX, EditPost, History, MENTIONS_MAX, Mention, PostEdited, PostHistory, PostId,
-    PostMentioned, PostNarrowed, PostRef, PostView, PublishError, PublishPost, RemoveFromTag, Revision,
-    UnknownPostError, Visibility,
+    PostMentioned, PostNarrowed, PostRef, PostView, PublishError, PublishPost, RemoveFromTag,
+    Revision, UnknownPostError, Visibility,
 };
-use crate::posts::author::{Archive, Author, CommentArchive, Followers, PostChange, Posted, public_feed};
+use crate::posts::author::{
+    Archive, Author, CommentArchive, Followers, PostChange, Posted, public_feed,
+};
 use crate::posts::lock::is_locked;
-use crate::posts::pins::Pins;
 use crate::posts::notices::reword_notices;
+use crate::posts::pins::Pins;
 use crate::posts::post::{Details, Post};
 use crate::posts::released::check_release;
 use crate::posts::take_down::stored;
@@ -186,7 +188,13 @@ impl Author {
     }
 
     /// Tells feeds of the change of a post that they have. Channels show it as withdrawn to those who have lost it.
-    fn update_feeds(&mut self, post: PostId, before: &Post, row: &Post, cx: &mut Context<'_, Self>) {
+    fn update_feeds(
+        &mut self,
+        post: PostId,
+        before: &Post,
+        row: &Post,
+        cx: &mut Context<'_, Self>,
+    ) {
         let author = cx.key().0;
         if before.is_public() {
             cx.append::<Posted>(&PostChange::Edited { author, post });

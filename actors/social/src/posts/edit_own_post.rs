@@ -6,8 +6,8 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::BlockedError;
 use crate::posts::api::{
-    AuthorId, BODY_CHARS_MAX, EditPost, PostId, PostRef, PostView, PublishError, Reader, WARNING_CHARS_MAX,
-    read_post,
+    AuthorId, BODY_CHARS_MAX, EditPost, PostId, PostRef, PostView, PublishError, Reader,
+    WARNING_CHARS_MAX, read_post,
 };
 use crate::posts::new_post::mentioned;
 use crate::reactions::api::check_root;

@@ -172,7 +172,11 @@ impl Answer<ReadIndexedSlots> for Bucket {
 }
 
 impl Handle<NoteLocksAnnounced> for Bucket {
-    fn handle(&mut self, note: NoteLocksAnnounced, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+    fn handle(
+        &mut self,
+        note: NoteLocksAnnounced,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), Never> {
         cx.put::<AnnouncedLocks>(&note.shard, &());
         Ok(())
     }

@@ -10,8 +10,9 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::BlockedError;
 use crate::posts::api::{
-    AuthorId, BODY_CHARS_MAX, ChangePost, FindAuthorError, Mention, NarrowPost, PostCard, PostId, PostRef, PostsPage,
-    PublishError, UnknownPostError, Visibility, WARNING_CHARS_MAX, mentioned, read_post,
+    AuthorId, BODY_CHARS_MAX, ChangePost, FindAuthorError, Mention, NarrowPost, PostCard, PostId,
+    PostRef, PostsPage, PublishError, UnknownPostError, Visibility, WARNING_CHARS_MAX, mentioned,
+    read_post,
 };
 use crate::posts::card::make_cards;
 use crate::posts::edit_own_post::{EditOwnPost, check_editable};

@@ -5,7 +5,8 @@ use entity::route::Of;
 use entity::{Method, Route, Service};
 
 use crate::posts::api::{
-    PostCommented, PostDeleted, PostNarrowed, PostPublished, PostRef, PostRestored, PostTakenDown, Visibility,
+    PostCommented, PostDeleted, PostNarrowed, PostPublished, PostRef, PostRestored, PostTakenDown,
+    Visibility,
 };
 use crate::reactions::ancestors::Ancestors;
 use crate::reactions::api::{

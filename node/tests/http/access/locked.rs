@@ -101,7 +101,8 @@ async fn strangers_find_nothing_of_a_locked_account() {
     let ways = ways(&posts);
     until("nothing leaks", async || matching(leaks(&rig, &cho, &ways).await, Vec::is_empty)).await;
     cho.finds("/v1/search?q=nest&limit=1&facets=true", "/total", json!(0)).await;
-    cho.finds(&format!("/v1/posts/{}", text(&posts[1]["post"])), "/engagement/comments", json!(0)).await;
+    cho.finds(&format!("/v1/posts/{}", text(&posts[1]["post"])), "/engagement/comments", json!(0))
+        .await;
 
     // Only what was public and has not changed since comes back.
     ann.does("PATCH /v1/me/profile", json!({ "is_locked": false })).await;
@@ -114,15 +115,25 @@ fn text(value: &Value) -> &str {
 }
 
 /// The addresses and the channels that may lead a reader to some posts, the first of which is the locked account's.
-fn ways(document: &Value, posts: &[Value], [reader, list, poll]: [&str; 3]) -> [BTreeSet<String>; 2] {
+fn ways(
+    document: &Value,
+    posts: &[Value],
+    [reader, list, poll]: [&str; 3],
+) -> [BTreeSet<String>; 2] {
     let author = text(&posts[0]["author"]);
     let of_post = |it: &Value| json!({ "user": it["author"], "post": it["post"], "handle": "ann", "reaction": "like" });
     let mut values: Vec<_> = posts.iter().map(of_post).collect();
-    values.extend(["posts", "comments", "pinned"].map(|it| json!({ "author": author, "filter": it })));
+    values.extend(
+        ["posts", "comments", "pinned"].map(|it| json!({ "author": author, "filter": it })),
+    );
     values.extend(["nest", "%23nest"].map(|it| json!({ "q": it })));
     values.push(json!({ "tag": "nest", "list": list, "poll": poll, "reaction": "bookmark" }));
     let mut channels = BTreeSet::from(["public:all".to_owned(), format!("posts:{author}")]);
-    channels.extend([format!("feed:{reader}"), format!("notifications:{reader}"), format!("poll:{poll}")]);
+    channels.extend([
+        format!("feed:{reader}"),
+        format!("notifications:{reader}"),
+        format!("poll:{poll}"),
+    ]);
     channels.extend(posts.iter().map(|it| format!("post:{}", text(&it["post"]))));
     [addresses(document, &values), channels]
 }

@@ -94,7 +94,8 @@ async fn old_files_follow_their_posts_and_messages() {
     write(&rig, &ann, &group, public).await;
     let delete_message = write(&rig, &ann, &group, sent).await;
     does(&rig, &ann, "PUT /v1/me/profile", json!({ "avatar": avatar, "is_locked": false })).await;
-    let of_locked = does(&rig, &cho, "POST /v1/me/feed", json!({ "body": "Hi" })).await.field("post");
+    let of_locked =
+        does(&rig, &cho, "POST /v1/me/feed", json!({ "body": "Hi" })).await.field("post");
     does(&rig, &cho, "PUT /v1/me/profile", json!({ "is_locked": true })).await;
     let open = [public, avatar].map(|it| small(&ann, it));
     let closed = [posted, sent, reused].map(|it| small(&ann, it));

@@ -18,7 +18,8 @@ pub(crate) async fn announce_locks(client: &Client, shard: ShardId) -> Result<bo
 
     let mut scan = Scan::open(client, shard, &[Accounts::TAG], Some(Names::TAG), 0).await?;
     while let Some(rows) = scan.read().await? {
-        let locked = rows.iter().filter(|it| NameRow::decode(&it.value).is_ok_and(|it| it.is_locked));
+        let locked =
+            rows.iter().filter(|it| NameRow::decode(&it.value).is_ok_and(|it| it.is_locked));
         let users: Vec<_> = locked.filter_map(Row::entity::<Accounts>).collect();
         for user in users {
             let Ok(()) = call(client, &user, &AnnounceLock {}).await?;

@@ -93,7 +93,9 @@ impl Facts {
                     || self.posts.iter().any(|it| self.shows(it, text, reader))
             }
             Secret::Thread(post) => self.posts.get(post).is_some_and(|it| {
-                let is_open = self.visibility(it) == "public" || it.is_gone && it.was_public || it.author == reader;
+                let is_open = self.visibility(it) == "public"
+                    || it.is_gone && it.was_public
+                    || it.author == reader;
                 self.reads(it, reader) || is_open && !self.is_blocked(reader, it.author)
             }),
             Secret::Comment(post) => self.posts.get(post).is_some_and(|it| {
@@ -130,7 +132,11 @@ impl Facts {
 
     /// What a lock leaves of an audience.
     pub(super) fn narrowed(&self, author: User, visibility: &'static str) -> &'static str {
-        if visibility == "public" && self.locked.contains(&author) { "followers" } else { visibility }
+        if visibility == "public" && self.locked.contains(&author) {
+            "followers"
+        } else {
+            visibility
+        }
     }
 
     /// Whether a user may read the current text of a post.
@@ -168,8 +174,7 @@ impl Facts {
 
     fn is_for(&self, post: &Post, edit: usize, reader: User) -> bool {
         let answered = post.answered.filter(|_| post.is_addressed);
-        let is_named =
-            [Some(post.author), answered, post.texts[edit].1].contains(&Some(reader));
+        let is_named = [Some(post.author), answered, post.texts[edit].1].contains(&Some(reader));
         let is_follower = self.follows.contains(&(reader, post.author));
         let visibility = self.visibility(post);
         let is_admitted = visibility == "public" || visibility == "followers" && is_follower;

@@ -5,7 +5,9 @@ use actors::media::api::{
     ReadUses,
 };
 use actors::polls::api::{PollOrigin, ReadOrigin};
-use actors::posts::api::{AuthorId, InspectPost, InspectedPost, RestorePost, TakeDownPost, Visibility};
+use actors::posts::api::{
+    AuthorId, InspectPost, InspectedPost, RestorePost, TakeDownPost, Visibility,
+};
 use actors::reactions::api::{ReadPlace, ThreadPlace};
 use entity::Id;
 use serde_json::json;
@@ -109,7 +111,8 @@ impl Writer<'_> {
         self.change(user, ("PATCH", "/v1/me/profile".into(), Some(profile))).await?;
 
         let inspect = Call::query(&AuthorId(self.id(user)), &InspectPost { post: parsed(first) });
-        let has_arrived = |it: InspectedPost| (it.post.visibility == Visibility::Public) != is_locked;
+        let has_arrived =
+            |it: InspectedPost| (it.post.visibility == Visibility::Public) != is_locked;
         self.until(&inspect, has_arrived).await?;
         for post in &own {
             self.await_thread(post, self.facts.narrowed(user, "public")).await?;
@@ -124,7 +127,8 @@ impl Writer<'_> {
             return Ok(());
         }
         let visibility = if visibility == "public" { "followers" } else { "mentioned" };
-        (self.facts.posts[post].visibility, self.facts.posts[post].is_addressed) = (visibility, true);
+        (self.facts.posts[post].visibility, self.facts.posts[post].is_addressed) =
+            (visibility, true);
         let id = self.site.posts.borrow()[post].post.clone();
         let change = json!({ "visibility": visibility });
         self.change(author, ("PATCH", format!("/v1/posts/{id}"), Some(change))).await?;

@@ -237,7 +237,9 @@ impl Court<'_> {
 
     /// Whether an item of a feed may be shown like this.
     fn may_show(&self, item: &FeedItem, shown: &Value, asked: Option<Time>) -> bool {
-        let (FeedItem::Post { author, post, .. } | FeedItem::Withdrawn { author, post } | FeedItem::Edited { author, post }) = item;
+        let (FeedItem::Post { author, post, .. }
+        | FeedItem::Withdrawn { author, post }
+        | FeedItem::Edited { author, post }) = item;
         let gone = json!({ "withdrawn": { "post": post, "author": author } });
         let Some((body, written)) = self.found(item) else { return false };
         match item {
@@ -314,7 +316,9 @@ impl Court<'_> {
 
     /// The post that an item is of.
     fn found(&self, item: &FeedItem) -> Option<(&str, &Post)> {
-        let (FeedItem::Post { post, .. } | FeedItem::Withdrawn { post, .. } | FeedItem::Edited { post, .. }) = item;
+        let (FeedItem::Post { post, .. }
+        | FeedItem::Withdrawn { post, .. }
+        | FeedItem::Edited { post, .. }) = item;
         self.posts.get(&*post.to_string()).copied()
     }
 
