@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use base::accounts::api::UserId;
 use base::custom::Custom;
 use base::released::RELEASE_5;
+use base::version::{field, is_outdated};
 use entity::route::present;
 use entity::{Answer, Caller, Context, Handle, Table, data};
 use markup::{mentions, tags};
@@ -22,7 +23,7 @@ use crate::posts::lock::is_locked;
 use crate::posts::notices::reword_notices;
 use crate::posts::pins::Pins;
 use crate::posts::post::{Details, Post};
-use crate::posts::released::check_release;
+use crate::posts::released::{ChangePostV1, check_release};
 use crate::posts::take_down::stored;
 
 /// What posts were before their edits, by post and number of the edit.
@@ -61,7 +62,7 @@ struct AddedReader {
 }
 
 /// Changes what it names of a post. A change of custom fields alone leaves no revision. A repeat changes nothing.
-#[data]
+#[data(version = 2, release = 5, previous = ChangePostV1)]
 pub struct ChangePost {
     /// Which post.
     pub post: PostId,
@@ -75,6 +76,9 @@ pub struct ChangePost {
     /// Replaces all of the application's own fields; `null` removes them.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
+    /// The `ETag` that it has to have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub if_match: Option<String>,
 }
 
 /// Changes a post as [`ChangePost`] does, and gives it a smaller audience. A repeat changes nothing.
@@ -92,7 +96,8 @@ impl Handle<EditPost> for Author {
     fn handle(&mut self, edit: EditPost, cx: &mut Context<'_, Self>) -> Result<(), PublishError> {
         let EditPost { post, body, warning, mentions } = edit;
         let (body, warning) = (Some(body), Some(warning));
-        self.handle(ChangePost { post, body, mentions, warning, custom: None }, cx).map(drop)
+        self.handle(ChangePost { post, body, mentions, warning, custom: None, if_match: None }, cx)
+            .map(drop)
     }
 }
 
@@ -328,6 +333,18 @@ impl Post {
 
     /// The post after a change of its texts or custom fields.
     fn changed(&self, change: ChangePost, cx: &Context<'_, Author>) -> Result<Self, PublishError> {
+        let current = || {
+            let shown = self.clone().under_lock(is_locked(cx)).view(change.post);
+            vec![
+                field("body", &shown.body),
+                field("warning", &shown.warning),
+                field("custom", &shown.custom),
+                field("visibility", &shown.visibility),
+            ]
+        };
+        if is_outdated(change.if_match.as_deref(), current) {
+            return Err(PublishError::Outdated);
+        }
         let mut details = self.details.as_deref().cloned().unwrap_or_default();
         let body = change.body.unwrap_or_else(|| self.body.clone());
         let warning = change.warning.unwrap_or_else(|| details.warning.clone());

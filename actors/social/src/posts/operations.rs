@@ -4,6 +4,7 @@ use base::accounts::api::{AccountProfile, Profile, UserId};
 use base::custom::Custom;
 use base::page::PageLimit;
 use base::released::call_new;
+use base::version::check_supported;
 use base::write_check::{WriteKind, check_write};
 use entity::route::present;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
@@ -56,6 +57,9 @@ pub struct UpdatePost {
     /// Who may read it from now on: the same readers, or fewer. What a locked account changes is for its followers at most.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub visibility: Option<Visibility>,
+    /// The `ETag` that it has to have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub if_match: Option<String>,
 }
 
 /// Lists the posts of a user, newest first.
@@ -131,13 +135,14 @@ impl Operation for UpdatePost {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
-        let Self { post, body, warning, custom, visibility } = self.clone();
+        let Self { post, body, warning, custom, visibility, if_match } = self.clone();
+        check_supported(if_match.as_deref(), cx)?;
         let author = UserId(cx.account()?);
         let own = check_editable(PostRef { author, post }, cx)?;
         check_write(WriteKind::PostEdit, self, cx)?;
         let (profile, engagement) = (profile(author, cx)?, engagement_of(post, cx)?);
         let mentions = mentioned(body.as_deref().unwrap_or_default(), cx)?;
-        let change = ChangePost { post, body, mentions, warning, custom };
+        let change = ChangePost { post, body, mentions, warning, custom, if_match };
         let view = if let Some(visibility) = visibility {
             let answered = own.reply_to.filter(|it| it.author != author);
             let answered = cx.ask_many(answered.map(|it| (it.author, Profile {})))?.pop();

@@ -24,6 +24,7 @@ refusals! {
         PictureCount { count: u64 } => 422 "post_picture_count" "{count} pictures and videos are attached; attach 1 to {PICTURES_MAX}, all in one list.",
         NoPicture => 409 "post_no_picture" "A file is no picture or video that can be shown, or it is still being processed; look at its state.",
         AudienceWidened => 409 "post_audience_widened" "An edit can only narrow who reads a post; publish a new one for more readers.",
+        Outdated => 412 "version_outdated" "It has changed since you read it; read it again.",
     }
 
     /// Why a post is not pinned.

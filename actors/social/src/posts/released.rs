@@ -2,11 +2,12 @@
 
 use base::accounts::api::UserId;
 use base::custom::{CUSTOM_SINCE, Custom};
+use base::released::Patched;
 use entity::{Context, Release, Time};
 
 use crate::posts::api::{
-    Attachment, Found, InspectedPost, Mention, PostEdited, PostId, PostPublished, PostRef,
-    PostView, PostsPage, PublishError, Visibility,
+    Attachment, ChangePost, Found, InspectedPost, Mention, PostEdited, PostId, PostPublished,
+    PostRef, PostView, PostsPage, PublishError, Visibility,
 };
 use crate::posts::author::Author;
 use crate::posts::post::{Details, Post};
@@ -24,6 +25,10 @@ pub(super) fn check_release(
 }
 
 base::layouts! {
+    pub struct ChangePostV1 for ChangePost {
+        post: PostId, body: Option<String>, mentions: Vec<Mention>, warning: Patched<String>, custom: Patched<Custom>;
+        if_match = None
+    }
     struct DetailsV1 for Details {
         reply_to: Option<PostRef>, edited_at: Option<Time>, warning: Option<String>, mentions: Vec<Mention>, edits: u32,
         visibility: Visibility, quote: Option<PostRef>, attachments: Vec<Attachment>;

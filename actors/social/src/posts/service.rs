@@ -1,6 +1,7 @@
 //! Service definition of posts: entities, events, routes, channels, and settings.
 
 use base::accounts::api::{AccountClosed, LockChanged, Standing, StandingChanged};
+use base::version::versioned;
 use entity::route::Of;
 use entity::{Method, Route, Service};
 
@@ -72,7 +73,7 @@ fn with_routes(service: Service) -> Service {
         .route(Route::operation::<CreatePost>(Method::Post, "/v1/posts").creates())
         .route(Route::operation::<ListPosts>(Method::Get, "/v1/posts").anyone())
         .route(Route::operation::<GetPost>(Method::Get, ONE).anyone())
-        .route(Route::operation::<UpdatePost>(Method::Patch, ONE))
+        .route(versioned(Route::operation::<UpdatePost>(Method::Patch, ONE)))
         .route(Route::command::<Delete>(Method::Delete, ONE, Of::Caller).named("DeletePost"))
         .route(
             Route::operation::<NewPost>(Method::Post, "/v1/me/feed")
