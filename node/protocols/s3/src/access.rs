@@ -40,6 +40,10 @@ pub(crate) struct Gate {
     gateway: Arc<Gateway>,
 }
 
+/// Marks a presigned URL or a form, which shows the id of its key to all who get it.
+#[derive(Clone, Copy)]
+pub(crate) struct Presigned;
+
 /// A request that was let in. Only [`Gate`] makes it.
 pub(crate) struct Admitted {
     owner: StorageId,
@@ -170,6 +174,11 @@ impl S3Access for Gate {
                     self.gateway.keys().note_use(id);
                 }
                 Credentials::Key(&access_key, Caller::Account(owner.0))
+            } else if cx.extensions_mut().get::<Presigned>().is_some() {
+                return Err(s3_error!(
+                    AccessDenied,
+                    "A presigned URL or form would give this session token away. Sign it with an access key."
+                ));
             } else {
                 Credentials::Token(&access_key)
             };

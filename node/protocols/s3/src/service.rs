@@ -8,10 +8,11 @@ use files::objects::api::{AccessKeyId, CorsRule, ReadBucket, StorageId};
 use gateway::Gateway;
 use http::request::Parts;
 use http::{Request, Response, StatusCode, header};
+use s3s::config::{S3Config, StaticConfigProvider};
 use s3s::service::{S3Service, S3ServiceBuilder};
 use s3s::{Body, HttpError, S3Error, S3Result, s3_error};
 
-use crate::access::Gate;
+use crate::access::{Gate, Presigned};
 use crate::amend::amend;
 use crate::backend::Dispatcher;
 use crate::cors::CrossOrigin;
@@ -21,6 +22,9 @@ use crate::requests::{access_key, is_form, is_signed};
 use crate::second_pass::SecondPass;
 use crate::signed;
 use crate::text::{parameter, read_query};
+
+/// Largest file of a form, in bytes: `s3s` holds it in memory.
+const FORM_FILE_BYTES_MAX: u64 = 128 << 20;
 
 /// Serves requests of S3.
 pub(crate) struct Service {
@@ -40,7 +44,9 @@ impl Service {
             builder.set_access(gate.clone());
             builder
         };
-        let mut builder = guarded();
+        let (mut builder, mut config) = (guarded(), S3Config::default());
+        config.post_object_max_file_size = FORM_FILE_BYTES_MAX;
+        builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config))));
         builder.set_route(SecondPass(guarded().build()));
         Self { inner: builder.build(), objects, gate }
     }
@@ -95,6 +101,10 @@ impl Service {
         query: &[(String, String)],
         body: axum::body::Body,
     ) -> S3Result<axum::body::Body> {
+        let is_link = ["Signature", "X-Amz-Signature"].iter().any(|it| parameter(query, it).is_some());
+        if is_link || is_form(head) {
+            head.extensions.insert(Presigned);
+        }
         if is_form(head) {
             let (form, body) = Form::read(head, body).await?;
             head.extensions.insert(form);

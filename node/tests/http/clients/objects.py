@@ -216,9 +216,17 @@ def status(method: str, url: str, body: bytes | None = None) -> int:
         return int(error.code)
 
 
-def presigned(s3: Any) -> None:
+def new_key() -> tuple[str, str]:
+    """The id and the secret of a new access key."""
+    headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
+    with urllib.request.urlopen(urllib.request.Request(f"{URL}/v1/me/access-keys", b'{"label": "a"}', headers)) as answer:
+        key = json.load(answer)
+    return key["access_key_id"], key["secret_access_key"]
+
+
+def presigned(_: Any) -> None:
     """Gives others a URL."""
-    name = {"Bucket": "photos", "Key": "shared"}
+    s3, name = client(*new_key()), {"Bucket": "photos", "Key": "shared"}
     put = s3.generate_presigned_url("put_object", Params=name, ExpiresIn=60)
     assert status("PUT", put, b"from a browser") == 200
     assert preflight(put, "https://example.com") == 200 and preflight(put, "https://example.org") == 403
@@ -246,17 +254,15 @@ def keys(s3: Any) -> None:
 
 def deleted_key(s3: Any) -> None:
     """An upload ends with its access key."""
-    headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
-    with urllib.request.urlopen(urllib.request.Request(f"{URL}/v1/me/access-keys", b'{"label": "a"}', headers)) as answer:
-        key = json.load(answer)
-    writer = client(key["access_key_id"], key["secret_access_key"])
+    headers, (key, secret) = {"Authorization": f"Bearer {TOKEN}"}, new_key()
+    writer = client(key, secret)
     name = {"Bucket": "photos", "Key": "late"}
     url = urllib.parse.urlsplit(writer.generate_presigned_url("put_object", Params=name))
     with socket.create_connection((url.hostname, url.port)) as connection, connection.makefile("rb") as answers:
         head = f"PUT {url.path}?{url.query} HTTP/1.1\r\nHost: {url.netloc}\r\n"
         connection.sendall(f"{head}Expect: 100-continue\r\nContent-Length: 4\r\n\r\n".encode())
         assert answers.read(25) == b"HTTP/1.1 100 Continue\r\n\r\n"
-        deletion = f"{URL}/v1/me/access-keys/{key['access_key_id']}"
+        deletion = f"{URL}/v1/me/access-keys/{key}"
         urllib.request.urlopen(urllib.request.Request(deletion, headers=headers, method="DELETE")).close()
         until(lambda: refused(writer.get_object, **name) == "InvalidAccessKeyId")
         connection.sendall(b"late")

@@ -21,13 +21,19 @@ from botocore.exceptions import ClientError
 URL, TOKEN, OWNER, STORE = sys.argv[1:]
 LONG_AGO = datetime(2000, 1, 1, tzinfo=timezone.utc)
 FAR_AHEAD = datetime(2099, 1, 1, tzinfo=timezone.utc)
+NEW_KEY = urllib.request.Request(
+    f"{URL}/v1/me/access-keys", b"{}", {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
+)
+with urllib.request.urlopen(NEW_KEY) as created:
+    CREATED = json.load(created)
+KEY = (CREATED["access_key_id"], CREATED["secret_access_key"])
 
 
-def client(signature: Any = "s3v4", url: str = URL) -> Any:
+def client(signature: Any = "s3v4", url: str = URL, key: tuple[str, str] = KEY) -> Any:
     """A client that signs so."""
     config = Config(signature_version=signature, s3={"addressing_style": "path"}, retries={"total_max_attempts": 1})
     return boto3.client(
-        "s3", endpoint_url=url, region_name="us-east-1", aws_access_key_id=TOKEN, aws_secret_access_key=TOKEN, config=config
+        "s3", endpoint_url=url, region_name="us-east-1", aws_access_key_id=key[0], aws_secret_access_key=key[1], config=config
     )
 
 
@@ -57,7 +63,7 @@ def send(method: str, url: str, body: bytes | None = None, headers: dict[str, st
 def link(method: str, target: str) -> str:
     """A presigned URL with any query."""
     request = AWSRequest(method, URL + target)
-    S3SigV4QueryAuth(Credentials(TOKEN, TOKEN), "s3", "us-east-1").add_auth(request)
+    S3SigV4QueryAuth(Credentials(*KEY), "s3", "us-east-1").add_auth(request)
     return str(request.url)
 
 
@@ -143,7 +149,7 @@ def undated(s3: Any, box: dict[str, str]) -> None:
         request = AWSRequest(method, target, headers, body)
         if "x-amz-trailer" in headers:
             request.context["checksum"] = {"request_algorithm": {"in": "trailer"}}
-        S3SigV4Auth(Credentials(TOKEN, TOKEN), "s3", "us-east-1").add_auth(request)
+        S3SigV4Auth(Credentials(*KEY), "s3", "us-east-1").add_auth(request)
         return dict(request.headers)
 
     def stored() -> tuple[bytes, str]:
@@ -335,6 +341,23 @@ def public(s3: Any, box: dict[str, str]) -> None:
     assert refused(s3.get_bucket_policy, **listed) == "NoSuchBucketPolicy"
 
 
+def sessions(s3: Any, box: dict[str, str]) -> None:
+    """No URL or form that holds a session works."""
+    name = {**box, "Key": "a"}
+    client(key=(TOKEN, TOKEN)).put_object(**name, Body=b"own")
+    for signature in ["s3v4", "s3"]:
+        signer = client(signature, key=(TOKEN, TOKEN))
+        form = signer.generate_presigned_post(**name)
+        parts = [f'--b\r\nContent-Disposition: form-data; name="{it}"\r\n\r\n{value}\r\n' for it, value in form["fields"].items()]
+        parts.append('--b\r\nContent-Disposition: form-data; name="file"; filename="a"\r\n\r\nother\r\n--b--\r\n')
+        for code, body, _ in [
+            send("GET", signer.generate_presigned_url("get_object", Params=name)),
+            send("POST", form["url"], "".join(parts).encode(), {"Content-Type": "multipart/form-data; boundary=b"}),
+        ]:
+            assert code == 403 and b"session token" in body, (signature, body)
+    assert s3.get_object(**name)["Body"].read() == b"own"
+
+
 def lost(s3: Any, box: dict[str, str]) -> None:
     """Content that the blob store has lost is an error of the server."""
     s3.put_object(**box, Key="a", Body=b"x" * 20_000)
@@ -345,7 +368,7 @@ def lost(s3: Any, box: dict[str, str]) -> None:
 def main() -> None:
     """Tries each in a bucket of its own."""
     s3 = client()
-    for use in [promises, conditions, links, undated, accents, forms, uploads, versions, options, public, lost]:
+    for use in [promises, conditions, links, undated, accents, forms, uploads, versions, options, public, sessions, lost]:
         s3.create_bucket(Bucket=use.__name__)
         use(s3, {"Bucket": use.__name__})
 
