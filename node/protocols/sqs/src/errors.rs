@@ -49,7 +49,9 @@ pub(crate) const UNSUPPORTED: ProblemClass = class(400, "UnsupportedOperation");
 pub(crate) const EXPIRED: ProblemClass = class(400, "RequestExpired");
 /// The signature is incomplete.
 pub(crate) const INCOMPLETE_SIGNATURE: ProblemClass = class(400, "IncompleteSignature");
-/// The access key id is no token of an account.
+/// The access key may not make this call.
+pub(crate) const DENIED: ProblemClass = class(403, "AccessDenied");
+/// The access key id is unknown, or has ended.
 const NO_TOKEN: ProblemClass = class(403, "InvalidClientTokenId");
 /// The request is not signed.
 pub(crate) const UNSIGNED: ProblemClass = class(403, "MissingAuthenticationToken");
@@ -63,7 +65,9 @@ const INTERNAL: ProblemClass = class(500, "InternalFailure");
 const UNAVAILABLE: ProblemClass = class(503, "ServiceUnavailable");
 
 /// Problems of roost that clients of SQS know by other names.
-const KNOWN: [(&str, ProblemClass); 7] = [
+const KNOWN: [(&str, ProblemClass); 9] = [
+    ("access_key_unknown", NO_TOKEN),
+    ("api_key_invalid", NO_TOKEN),
     ("queue_count", OVER_LIMIT),
     ("queue_exists", QUEUE_EXISTS),
     ("queue_sweep_running", PURGING),

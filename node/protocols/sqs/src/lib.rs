@@ -1,6 +1,6 @@
 //! SQS adapter: the JSON protocol of Amazon SQS, on the job queues of accounts.
 //!
-//! Pure functions from requests to operations on `jobs`. Only `part` and `long_poll` wait for anything.
+//! Pure functions from requests to operations on `jobs`. Only `part`, `access` and `long_poll` wait for anything.
 //!
 //! In reading order:
 //!
@@ -9,6 +9,7 @@
 //! | `part`       | claims these requests, lets them in, and runs their calls                |
 //! | `long_poll`  | long polls for messages                                                  |
 //! | `call`      | calls of the protocol by name, and their replies                         |
+//! | `access`     | access keys and tokens, and what they may do                             |
 //! | `signature`  | request signatures (Signature Version 4)                                 |
 //! | `errors`    | errors as clients of SQS know them                                       |
 //! | `names`     | URLs and ARNs of queues, ids and receipt handles of messages             |
@@ -22,6 +23,7 @@
 //! | `batch`      | entries of batches                                                       |
 //! | `dead`       | calls for dead-letter queues                                             |
 
+mod access;
 mod attributes;
 mod batch;
 mod call;

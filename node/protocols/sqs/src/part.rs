@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::Response;
@@ -11,12 +11,13 @@ use config::{Config, SettingError};
 use entity::Problem;
 use entity::route::Access;
 use gateway::adapter::AdapterRequest;
-use gateway::admission::Credentials;
+use gateway::admission::{Credentials, Pass};
 use gateway::middleware::Waited;
 use gateway::part::{Mount, OpenError, Part};
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
+use crate::access::{QueueKey, verify_anew};
 use crate::call::{Wait, read};
 use crate::errors::Failure;
 use crate::long_poll::{Polls, Turn};
@@ -101,15 +102,8 @@ async fn attempt(
 ) -> Result<(Value, Duration), Problem> {
     let AdapterRequest { gateway, arrival, connection, head, .. } = request;
     let headers = |name: &str| value(&head.headers, name);
-    // The access key id is the token of an account. It is checked first, so that no stranger has a long body read.
     let signature = Signature::read(&headers)?;
-    let pass = request.enter(Access::Account, Credentials::Token(&signature.token)).await?;
-    let body = if target.contains("SendMessage") {
-        request.read_at_most(body, SEND_BYTES_MAX).await?
-    } else {
-        request.read(body).await?
-    };
-    signature.check(path, &headers, &body, gateway.client.now())?;
+    let (pass, body) = admit(request, &signature, (path, target), body).await?;
     let (call, site) = (read(target, &body)?, site(request, signature.region));
 
     let mut waited = Duration::ZERO;
@@ -142,7 +136,44 @@ async fn attempt(
         if turn.is_none() {
             return Ok((reply.body, waited));
         }
+        verify_anew(gateway, &signature.key_id, &pass).await?;
     }
+}
+
+/// Lets a request in, and reads its body. Its key or token is looked up first, so that no stranger has a long body read.
+async fn admit(
+    request: &AdapterRequest,
+    signature: &Signature,
+    (path, target): (&str, &str),
+    body: Body,
+) -> Result<(Pass, Bytes), Problem> {
+    let (gateway, id) = (&request.gateway, signature.key_id.as_str());
+    let Some(QueueKey { owner, secret }) = QueueKey::find(gateway, id, target).await? else {
+        let pass = request.enter(Access::Account, Credentials::Token(id)).await?;
+        return Ok((pass, read_signed(request, (signature, id), (path, target), body).await?));
+    };
+    // The id of a key is no secret, so only a signed request counts against the limits of its account.
+    let body = read_signed(request, (signature, &secret), (path, target), body).await?;
+    if let Ok(id) = id.parse() {
+        gateway.keys().note_use(id);
+    }
+    Ok((request.enter(Access::Account, Credentials::Key(id, owner)).await?, body))
+}
+
+async fn read_signed(
+    request: &AdapterRequest,
+    (signature, secret): (&Signature, &str),
+    (path, target): (&str, &str),
+    body: Body,
+) -> Result<Bytes, Problem> {
+    let body = if target.contains("SendMessage") {
+        request.read_at_most(body, SEND_BYTES_MAX).await?
+    } else {
+        request.read(body).await?
+    };
+    let headers = |name: &str| value(&request.head.headers, name);
+    signature.check(secret, path, &headers, &body, request.gateway.client.now())?;
+    Ok(body)
 }
 
 fn site(request: &AdapterRequest, region: String) -> Site {

@@ -1,4 +1,4 @@
-//! Request signatures: Signature Version 4 of AWS, with a token as access key id and as secret access key.
+//! Request signatures: Signature Version 4 of AWS.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -26,8 +26,8 @@ pub(crate) type Headers<'a> = &'a dyn Fn(&str) -> Option<String>;
 /// The signature of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Signature {
-    /// The access key id.
-    pub(crate) token: String,
+    /// The id of an access key, or a token.
+    pub(crate) key_id: String,
     /// The region that the client believes to speak with.
     pub(crate) region: String,
     /// Names of the signed headers, in order, with `;` between them.
@@ -47,7 +47,7 @@ impl Signature {
     /// The request is not signed, or not so.
     pub(crate) fn read(headers: Headers<'_>) -> Result<Self, Problem> {
         let text = headers("authorization").ok_or_else(|| {
-            UNSIGNED.because("Sign the request, with the token of an account as access key id and as secret access key.")
+            UNSIGNED.because("Sign the request with an access key.")
         })?;
         let at = headers("x-amz-date");
         let signature = at.and_then(|at| Self::parse(&text, at));
@@ -57,7 +57,7 @@ impl Signature {
         });
         signature.ok_or_else(|| {
             INCOMPLETE_SIGNATURE.because(format!(
-                "Expected the header X-Amz-Date, and {ALGORITHM} with Credential=TOKEN/DATE/REGION/{SCOPE_END}, \
+                "Expected the header X-Amz-Date, and {ALGORITHM} with Credential=KEY_ID/DATE/REGION/{SCOPE_END}, \
                  SignedHeaders with {}, and Signature.",
                 SIGNED_MIN.join(" and ")
             ))
@@ -68,12 +68,12 @@ impl Signature {
         let fields = text.strip_prefix(ALGORITHM)?.split(',').map(str::trim);
         let fields: Vec<(&str, &str)> = fields.filter_map(|it| it.split_once('=')).collect();
         let field = |name| fields.iter().find(|it| it.0 == name).map(|it| it.1);
-        let (token, scope) = field("Credential")?.split_once('/')?;
+        let (key_id, scope) = field("Credential")?.split_once('/')?;
         let (date, rest) = scope.split_once('/')?;
         let region = rest.strip_suffix(SCOPE_END)?.strip_suffix('/')?;
         (at.get(..8) == Some(date)).then_some(())?;
         Some(Self {
-            token: token.to_owned(),
+            key_id: key_id.to_owned(),
             region: region.to_owned(),
             signed: field("SignedHeaders")?.to_owned(),
             digits: field("Signature")?.to_owned(),
@@ -82,13 +82,14 @@ impl Signature {
         })
     }
 
-    /// Checks that the request was signed with its token, and just now.
+    /// Checks that the request was signed with a secret, and just now.
     ///
     /// # Errors
     ///
     /// It was not.
     pub(crate) fn check(
         &self,
+        secret: &str,
         path: &str,
         headers: Headers<'_>,
         body: &[u8],
@@ -99,17 +100,17 @@ impl Signature {
             let detail = format!("Signed at {}, but it is {now}: set the clock.", self.at);
             return Err(EXPIRED.because(detail));
         }
-        let expected = self.expected(path, headers, body);
+        let expected = self.expected(secret, path, headers, body);
         // Compare digests, so that timing reveals nothing about the signature.
         if same(&sha256(expected.as_bytes()), &sha256(self.digits.as_bytes())) {
             return Ok(());
         }
         Err(WRONG_SIGNATURE.because(
-            "The signature is not that of the request: give the token as the secret access key as well.",
+            "The signature is not that of the request: check the secret access key.",
         ))
     }
 
-    fn expected(&self, path: &str, headers: Headers<'_>, body: &[u8]) -> String {
+    fn expected(&self, secret: &str, path: &str, headers: Headers<'_>, body: &[u8]) -> String {
         let mut request = format!("POST\n{path}\n\n");
         for name in self.signed.split(';') {
             let value = headers(name).unwrap_or_default();
@@ -121,7 +122,7 @@ impl Signature {
 
         let request = hex(&sha256(request.as_bytes()));
         let text = format!("{ALGORITHM}\n{}\n{}\n{request}", self.at, self.scope);
-        let secret = format!("AWS4{}", self.token).into_bytes();
+        let secret = format!("AWS4{secret}").into_bytes();
         let key = self.scope.split('/').fold(secret, |key, part| mac(&key, part));
         hex(&mac(&key, &text))
     }
@@ -166,14 +167,14 @@ mod tests {
     #[track_caller]
     fn check(now: &str, body: &[u8], expected: Option<&str>) {
         let signature = Signature::read(&headers).unwrap();
-        let checked = signature.check("/", &headers, body, now.parse().unwrap());
+        let checked = signature.check("roost_a", "/", &headers, body, now.parse().unwrap());
         assert_eq!(checked.err().map(|it| it.class.code), expected, "{now}");
     }
 
     #[test]
     fn signatures_are_checked() {
         let read = Signature::read(&headers).unwrap();
-        assert_eq!((&*read.token, &*read.region), ("roost_a", "eu-west-1"));
+        assert_eq!((&*read.key_id, &*read.region), ("roost_a", "eu-west-1"));
         check("2026-01-31T12:15:00.000000Z", BODY, None);
         check("2026-01-31T11:45:00.000000Z", BODY, None);
         check("2026-01-31T12:15:00.000001Z", BODY, Some("RequestExpired"));
@@ -191,7 +192,7 @@ mod tests {
                 _ => headers(name),
             };
             let Ok(signature) = Signature::read(&changed) else { return };
-            assert!(signature.check("/", &changed, b"other", now).is_err(), "{text}");
+            assert!(signature.check("roost_a", "/", &changed, b"other", now).is_err(), "{text}");
         });
     }
 

@@ -6,6 +6,7 @@ python queues.py URL TOKEN
 import json
 import sys
 import time
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from hashlib import md5
 
@@ -19,7 +20,22 @@ url, token = sys.argv[1:]
 MIB = 1 << 20
 
 
-def client(key=token, secret=token, url=url):
+def manage(method, path="", **fields):
+    headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+    body = json.dumps(fields).encode() if fields else None
+    with urllib.request.urlopen(urllib.request.Request(f"{url}/v1/me/access-keys{path}", body, headers, method=method)) as answer:
+        return answer.read()
+
+
+def new_key(**fields):
+    key = json.loads(manage("POST", label="workers", **fields))
+    return key["access_key_id"], key["secret_access_key"]
+
+
+KEY, SECRET = new_key(bucket=".queues")
+
+
+def client(key=KEY, secret=SECRET, url=url):
     settings = Config(retries={"total_max_attempts": 1})
     keys = {"aws_access_key_id": key, "aws_secret_access_key": secret}
     return boto3.client("sqs", region_name="eu-west-1", endpoint_url=url, config=settings, **keys)
@@ -49,6 +65,30 @@ def attributes(queue):
 def credentials():
     refused("InvalidClientTokenId", client("roost_none", "roost_none").list_queues)
     refused("SignatureDoesNotMatch", client(token, "other").list_queues)
+    refused("SignatureDoesNotMatch", client(KEY, KEY).list_queues)
+    refused("AccessDenied", client(*new_key()).list_queues)
+    queue = client(token, token).create_queue(QueueName="guarded")["QueueUrl"]
+    reader = client(*new_key(bucket=".queues", is_read_only=True))
+    assert reader.list_queues()["QueueUrls"] == [queue]
+    refused("AccessDenied", reader.receive_message, QueueUrl=queue)
+
+    key = new_key(bucket=".queues")
+    with ThreadPoolExecutor() as threads:
+        poll = threads.submit(refused, "InvalidClientTokenId", client(*key).receive_message, QueueUrl=queue, WaitTimeSeconds=20)
+        sqs.list_queues()
+        manage("DELETE", f"/{key[0]}")
+        until(lambda: is_unknown(client(*key)))
+        sqs.send_message(QueueUrl=queue, MessageBody="late")
+        poll.result()
+    sqs.delete_queue(QueueUrl=queue)
+
+
+def is_unknown(signer):
+    try:
+        signer.list_queues()
+    except ClientError as error:
+        return error.response["Error"]["Code"] == "InvalidClientTokenId"
+    return False
 
 
 def queues():
