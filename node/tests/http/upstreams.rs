@@ -122,19 +122,17 @@ async fn requests_to_the_host_of_an_upstream_are_served_out_of_the_cache() {
 }
 
 #[tokio::test]
-async fn only_a_table_without_a_name_passes_on_the_session_cookie() {
+async fn no_table_passes_on_the_cookies_of_roost() {
     let upstream = Upstream::start("HTTP/1.1 200 OK\r\n").await;
     let url = format!("url = 'http://{}'", upstream.address);
     let named = format!(
         "name = 'wiki'\nroutes = [{{host = 'wiki', is_cached = true}}]\nservers = [{{{url}}}]"
     );
-    for (table, cookie) in
-        [(format!("host = 'wiki'\n{url}"), "cookie: a=b; roost_session=c"), (named, "cookie: a=b")]
-    {
+    for table in [format!("host = 'wiki'\n{url}"), named] {
         let node = Rig::start(&quick().with_table("upstreams", &table)).await;
-        let request = "GET / HTTP/1.1\r\nHost: wiki\r\nCookie: a=b; roost_session=c\r\nConnection: close\r\n\r\n";
+        let request = "GET / HTTP/1.1\r\nHost: wiki\r\nCookie: a=b; roost_session=c; roost_identity=d\r\nConnection: close\r\n\r\n";
         let seen = node.exchange(request).await.to_lowercase();
-        assert!(seen.lines().any(|it| it == cookie), "{table}: {seen}");
+        assert!(seen.lines().any(|it| it == "cookie: a=b"), "{table}: {seen}");
     }
 }
 

@@ -8,8 +8,9 @@ use entity::route::Access;
 use entity::{Caller, Id, Problem, ProblemClass};
 use gateway::adapter::AdapterRequest;
 use gateway::admission::{Credentials, Pass};
+use gateway::cookie;
 use gateway::cors::is_cookie_valid;
-use gateway::keys::{API_KEY_HEADER, API_SCOPE, ApiKey, KeyCache, ScopeForm, find_api_key, key_id};
+use gateway::keys::{API_KEY_HEADER, API_SCOPE, ApiKey, ScopeForm, find_api_key};
 use gateway::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
 use jwt::{Claims, Expected, Issuers, TokenError};
 use upstreams::upstreams::api::{IDENTITY_HEADERS, JwtRule, ProxyRoute};
@@ -23,8 +24,8 @@ pub(crate) const FORM: ScopeForm = ScopeForm {
     signs: false,
 };
 
-/// How all tokens and keys of roost begin.
-const SECRET_PREFIX: &[u8] = b"roost_";
+/// How all tokens and keys of roost begin, and the names of its cookies.
+pub(crate) const SECRET_PREFIX: &[u8] = b"roost_";
 
 const ROLE_MISSING: ProblemClass = ProblemClass { status: 403, code: "role_missing" };
 
@@ -34,7 +35,7 @@ const ISSUER: ProblemClass = ProblemClass { status: 503, code: "issuer_unavailab
 pub(crate) enum Identity {
     Anonymous,
     Account(Id),
-    Key { key: ApiKey, is_scoped: bool },
+    Key(ApiKey),
     Subject(Claims),
 }
 
@@ -43,11 +44,11 @@ pub(crate) async fn admit(
     route: &ProxyRoute,
     request: &AdapterRequest,
     issuers: &Issuers,
-) -> Result<(Pass, Identity), Problem> {
+) -> Result<(Pass, Identity, Revocation), Problem> {
     let headers = &request.head.headers;
     let public = || request.enter(Access::Anyone, Credentials::Public(headers));
     if !route.needs_identity() {
-        return Ok((public().await?, Identity::Anonymous));
+        return Ok((public().await?, Identity::Anonymous, Revocation::default()));
     }
     let text = |name| headers.get(name).and_then(|it| it.to_str().ok());
     let bearer = text(AUTHORIZATION.as_str()).and_then(|it| it.split_once(' '));
@@ -62,7 +63,8 @@ pub(crate) async fn admit(
             return Err(SCOPE_MISSING.because("This route needs a key with the scope `api`."));
         }
         check_scopes(&rule.scopes, |scope| key.has_scope(&format!("{API_SCOPE}:{scope}")))?;
-        return Ok((pass, Identity::Key { key, is_scoped: key_id(secret).is_some() }));
+        let revocation = Revocation::of_key(request.gateway.keys(), &key, secret);
+        return Ok((pass, Identity::Key(key), revocation));
     }
     // Tokens of roost have no dots.
     if let Some((rule, token)) = route.jwt.as_ref().zip(bearer.filter(|it| it.contains('.'))) {
@@ -70,7 +72,8 @@ pub(crate) async fn admit(
         let claims = Box::pin(verify_token(rule, token, request, issuers)).await?;
         check_scopes(&rule.scopes, |scope| claims.scopes().any(|it| it == scope))?;
         check_roles(rule, &claims)?;
-        return Ok((pass, Identity::Subject(claims)));
+        let revocation = Revocation::of_jwt(&claims, request.gateway.client.now());
+        return Ok((pass, Identity::Subject(claims), revocation));
     }
     if !route.needs_session {
         public().await?;
@@ -86,7 +89,8 @@ pub(crate) async fn admit(
     }
     let pass = request.enter(Access::Account, Credentials::Headers(&headers)).await?;
     let Caller::Account(user) = *pass.caller() else { unreachable!("only accounts pass") };
-    Ok((pass, Identity::Account(user)))
+    let token = bearer.or_else(|| cookie::token(&headers)).unwrap_or_default();
+    Ok((pass, Identity::Account(user), Revocation::of_token(&request.gateway, token)))
 }
 
 async fn verify_token(
@@ -131,19 +135,13 @@ fn has_own_secret(headers: &HeaderMap) -> bool {
 }
 
 impl Identity {
-    /// The end of its key, if that is one of the keyring.
-    pub(crate) fn revocation(&self, keys: &KeyCache) -> Revocation {
-        let Self::Key { key, is_scoped: true } = self else { return Revocation::default() };
-        Revocation::of(keys.clone(), key.clone())
-    }
-
     /// Names the client to the server. With a secret of roost the server could act as the client, so it gets none.
     pub(crate) fn announce(self, headers: &mut HeaderMap) {
         let words = |all: Vec<&str>| Some(all.join(" "));
         let values = match self {
             Self::Anonymous => return,
             Self::Account(user) => [Some(user.to_string()), None, None, None, None],
-            Self::Key { key, .. } => {
+            Self::Key(key) => {
                 [None, Some(key.name.clone()), None, None, words(key.api_scopes().collect())]
             }
             Self::Subject(claims) => {

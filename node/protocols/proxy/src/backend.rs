@@ -32,7 +32,6 @@ use upstreams::upstreams::api::{
 use crate::bodies::{Download, Upload};
 use crate::client::{UpstreamClient, client};
 use crate::headers::is_encoded;
-use crate::settings::is_shorthand;
 use crate::tcp;
 use crate::traffic::Traffic;
 
@@ -51,8 +50,6 @@ pub(crate) struct Backend {
     pub(crate) upstream: SetUpstream,
     /// 0 for one of the settings.
     pub(crate) revision: Offset,
-    /// Only the server of a table with `host` and `url` does.
-    pub(crate) gets_session_cookie: bool,
     pub(crate) node: Arc<Node>,
     pub(crate) trial: Shared<Trial>,
     /// It passes from revision to revision.
@@ -128,9 +125,8 @@ impl Backend {
         let members = upstream.servers.iter().map(member).collect();
         servers.with(|it| it.0.configure(policy, members, node.began.elapsed()));
         let (node, trial) = (Arc::clone(node), Shared::default());
-        let gets_session_cookie = revision.0 == 0 && is_shorthand(&upstream);
         let backend =
-            Arc::new(Self { upstream, revision, gets_session_cookie, node, trial, servers });
+            Arc::new(Self { upstream, revision, node, trial, servers });
         if let Some(check) = backend.upstream.health_check.clone() {
             backend
                 .node

@@ -213,8 +213,7 @@ async fn serve(
             LOCKED.because("A value of the route is locked; an operator has to set it again.")
         );
     }
-    let (_pass, identity) = admit(&route.rule, request, &proxy.issuers).await?;
-    let mut revocation = identity.revocation(request.gateway.keys());
+    let (_pass, identity, mut revocation) = admit(&route.rule, request, &proxy.issuers).await?;
     if let Some(rule) = &route.rule.waf {
         body = Box::pin(proxy.firewall.inspect(route, rule, request, body)).await?;
     }
@@ -271,7 +270,7 @@ async fn fetch(
     }
     request.head.extensions.insert(request.connection.early_hints());
     let head = &request.head;
-    // The cache has the responses of the stable version alone. A cached route has no keys that could end.
+    // The cache has the responses of the stable version alone. A cached route has no credentials that could end.
     let fetched =
         if route.rule.is_cached && !choice.is_canary && !tunnel::is_websocket(&head.headers) {
             Box::pin(proxy.fetch_cached(route, request, body, choice)).await

@@ -9,6 +9,7 @@ use tokio::time::timeout;
 
 use crate::backend::{Backend, Failure, seconds};
 use crate::bodies::Upload;
+use crate::headers::REAL_IP;
 
 impl Backend {
     pub(crate) async fn call_function(
@@ -26,6 +27,11 @@ impl Backend {
         *request.uri_mut() = url.build().map_err(|it| Failure::Malformed(it.to_string()))?;
         (*request.method_mut(), *request.headers_mut()) =
             (head.method.clone(), head.headers.clone());
+        // Code that was written for Workers trusts these headers.
+        request.headers_mut().remove("cf-ipcountry");
+        if let Some(address) = head.headers.get(REAL_IP) {
+            request.headers_mut().insert("cf-connecting-ip", address.clone());
+        }
 
         let call = self.node.functions.0.get().expect("the part of functions has set it");
         let mut response = call(function, request);

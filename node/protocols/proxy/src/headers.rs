@@ -1,5 +1,6 @@
 //! Headers that the proxy removes and adds.
 
+use std::borrow::Cow;
 use std::fmt::Write;
 
 use axum::body::Bytes;
@@ -14,23 +15,43 @@ use gateway::peer::Peer;
 use http_cache::rules::headers::{combined, members, remove_of_connection};
 use upstreams::upstreams::api::{HeaderRule, IDENTITY_HEADERS};
 
-use crate::access::Identity;
+use crate::access::{Identity, SECRET_PREFIX};
 use crate::routes::{Route, host_name};
 
 /// What servers believe because the proxy says it. Many of them read `_` as `-`.
-const TRUSTED: [&str; 6] = [
+const TRUSTED: [&str; 10] = [
+    "cf-connecting-ipv6",
+    "cf-pseudo-ipv4",
+    "cloudfront-viewer-address",
     "forwarded",
-    "x-forwarded-for",
+    "x-forwarded",
     "x-forwarded-host",
     "x-forwarded-port",
     "x-forwarded-proto",
-    "x-real-ip",
+    "x-forwarded-scheme",
+    "x-forwarded-ssl",
+];
+
+/// How the headers end in which proxies and CDNs name the address of the client, such as `True-Client-IP`.
+const ADDRESS_ENDINGS: [&str; 12] = [
+    "client-ip",
+    "clientip",
+    "connecting-ip",
+    "connection-ip",
+    "external-address",
+    "forwarded-for",
+    "originating-ip",
+    "real-ip",
+    "remote-addr",
+    "remote-ip",
+    "socketip",
+    "user-ip",
 ];
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
-const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
+pub(crate) const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 
 /// Most headers that the proxy adds to a request without an identity.
 const ADDED_MAX: usize = 8;
@@ -71,23 +92,14 @@ pub(crate) fn prepare(
         headers.contains_key(TE) && members(&combined(headers, &TE)).any(|it| it == "trailers");
     // First, so that `Connection` cannot name what is added below.
     strip(headers);
-    let is_trusted = |name: &&HeaderName| {
-        let name = name.as_str().bytes().map(|it| if it == b'_' { b'-' } else { it });
-        TRUSTED
-            .iter()
-            .chain(&IDENTITY_HEADERS)
-            .any(|it| name.len() == it.len() && name.clone().eq(it.bytes()))
-    };
+    let [address, id] = address_and_id(peer, trace);
+    replace_claims(headers, &address);
     let sent_host = headers.remove(HOST);
     // The server has said already that the body may come.
-    let claims: Vec<_> = headers.keys().filter(is_trusted).cloned().collect();
-    for name in claims.into_iter().chain([EXPECT]) {
-        headers.remove(name);
-    }
+    headers.remove(EXPECT);
     identity.announce(headers);
-    // With the cookie a server could act as the user.
-    if headers.contains_key(COOKIE) && !route.backend.gets_session_cookie {
-        remove_session_cookie(headers);
+    if headers.contains_key(COOKIE) {
+        remove_own_cookies(headers);
     }
 
     headers.reserve(ADDED_MAX);
@@ -103,7 +115,6 @@ pub(crate) fn prepare(
     if takes_trailers {
         headers.insert(TE, HeaderValue::from_static("trailers"));
     }
-    let [address, id] = address_and_id(peer, trace);
     headers.insert(FORWARDED_FOR, address.clone());
     headers.insert(FORWARDED_HOST, host);
     headers.insert(
@@ -153,11 +164,32 @@ fn address_and_id(peer: &Peer, trace: Trace) -> [HeaderValue; 2] {
     [address, id].map(|it| HeaderValue::from_maybe_shared(it).expect("both are ASCII"))
 }
 
-fn remove_session_cookie(headers: &mut HeaderMap) {
+/// Removes what only the proxy may say. A header for the address of the client gets the true one: a CDN in front may have
+/// set it, and the server may depend on it.
+fn replace_claims(headers: &mut HeaderMap, address: &HeaderValue) {
+    let claim = |name: &HeaderName| {
+        let has_underscore = name.as_str().contains('_');
+        let read: Cow<'_, str> =
+            if has_underscore { name.as_str().replace('_', "-").into() } else { name.as_str().into() };
+        let is_address = ADDRESS_ENDINGS.iter().any(|it| read.ends_with(it));
+        let is_trusted = TRUSTED.iter().chain(&IDENTITY_HEADERS).any(|it| read == *it);
+        (is_address || is_trusted).then(|| (name.clone(), is_address && !has_underscore))
+    };
+    let claims: Vec<_> = headers.keys().filter_map(claim).collect();
+    for (name, is_replaced) in claims {
+        if is_replaced {
+            headers.insert(name, address.clone());
+        } else {
+            headers.remove(name);
+        }
+    }
+}
+
+/// With the session, or the ticket of a log-in provider, a server could act as the user.
+fn remove_own_cookies(headers: &mut HeaderMap) {
     let pairs =
         || headers.get_all(COOKIE).iter().flat_map(|it| it.as_bytes().split(|it| *it == b';'));
-    let is_other =
-        |it: &&[u8]| it.split(|it| *it == b'=').next() != Some(gateway::cookie::NAME.as_bytes());
+    let is_other = |it: &&[u8]| !it.starts_with(SECRET_PREFIX);
     if headers.get_all(COOKIE).iter().count() == 1 && pairs().all(|it| is_other(&it.trim_ascii())) {
         return;
     }

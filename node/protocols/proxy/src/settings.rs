@@ -53,11 +53,6 @@ impl Settings {
     }
 }
 
-/// Whether an upstream of the settings is what a table with `host` and `url` stands for.
-pub(crate) fn is_shorthand(upstream: &SetUpstream) -> bool {
-    upstream.servers.first().is_some_and(|it| *upstream == cached_server(&upstream.name, &it.url))
-}
-
 /// A table `[[upstreams]]` without a `name`: one server behind the edge cache.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

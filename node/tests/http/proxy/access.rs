@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rig::{Rig, rig};
+use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, after_at_most, matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -118,29 +118,38 @@ async fn a_jwt_passes_if_its_issuer_has_signed_it_for_this_audience() {
 }
 
 #[tokio::test]
-async fn sockets_and_streams_end_with_their_key() {
+async fn sockets_and_streams_end_with_their_credentials() {
     let (rig, server) = (rig().await, Server::start("a"));
     let (routes, servers) =
-        (json!([{ "host": "shop.example", "api_key": {} }]), json!([{ "url": server.url }]));
+        (json!([{ "host": "shop.example", "api_key": {}, "needs_session": true }]), json!([{ "url": server.url }]));
     set(&rig, json!({ "routes": routes, "servers": servers, "idle_seconds": 600 })).await;
     let public = format!("X-Api-Key: {}", Key::new(&rig, &["capture"]).await.secret);
     assert_eq!(seen(&rig, &public).await, "scope_missing");
     let upgrade = "Connection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
                    Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
-    for (path, headers, expected) in
-        [("socket", upgrade, "HTTP/1.1 101"), ("stream", "", "HTTP/1.1 200")]
-    {
-        let key = Key::new(&rig, &["api"]).await;
-        let request = format!(
-            "GET /{path} HTTP/1.1\r\nHost: shop.example\r\nX-Api-Key: {}\r\n{headers}\r\n",
-            key.secret
-        );
-        let (mut stream, mut status) = (TcpStream::connect(rig.address).await.unwrap(), [0; 12]);
-        stream.write_all(request.as_bytes()).await.unwrap();
-        timeout(TIMEOUT, stream.read_exact(&mut status)).await.unwrap().unwrap();
-        assert_eq!(String::from_utf8_lossy(&status), expected);
-        key.revoke(&rig).await;
-        assert!(timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await.is_ok(), "{path}");
+    let (key, ann) = (Key::new(&rig, &["api"]).await, rig.register("ann").await.token);
+    let plain = manage(&rig, "POST", "api-keys", json!({ "name": "erp" })).await;
+    let mut open = Vec::new();
+    for token in [&key.secret, &plain.field("secret"), &ann] {
+        for (path, headers, expected) in
+            [("socket", upgrade, "HTTP/1.1 101"), ("stream", "", "HTTP/1.1 200")]
+        {
+            let request = format!(
+                "GET /{path} HTTP/1.1\r\nHost: shop.example\r\nAuthorization: Bearer {token}\r\n{headers}\r\n"
+            );
+            let (mut stream, mut status) = (TcpStream::connect(rig.address).await.unwrap(), [0; 12]);
+            stream.write_all(request.as_bytes()).await.unwrap();
+            timeout(TIMEOUT, stream.read_exact(&mut status)).await.unwrap().unwrap();
+            assert_eq!(String::from_utf8_lossy(&status), expected);
+            open.push((stream, request));
+        }
+    }
+    key.revoke(&rig).await;
+    let id = plain.json()["key"]["id"].as_str().unwrap().to_owned();
+    manage(&rig, "DELETE", &format!("api-keys/{id}"), Value::Null).await;
+    assert_eq!(rig.send(ask("DELETE /v1/me/session").token(&ann)).await.status, 204);
+    for (mut stream, request) in open {
+        assert!(timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await.is_ok(), "{request}");
     }
 }
 

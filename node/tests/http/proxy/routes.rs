@@ -50,7 +50,8 @@ async fn an_identity_cannot_be_forged_and_its_route_not_be_got_around() {
     let ann = rig.register("ann").await;
     let routes = json!([{ "host": "shop.example" }, { "host": "shop.example", "path": "/mine", "needs_session": true }]);
     set(&rig, json!({ "routes": routes, "servers": [{ "url": server.url }] })).await;
-    let forged = "Roost-User: x\r\nRoost_User: x\r\nX-Real-IP: x\r\nX_Forwarded_For: x\r\nForwarded: x\r\nConnection: roost-user, x-real-ip\r\n";
+    let forged = "Roost-User: x\r\nRoost_User: x\r\nX-Real-IP: x\r\nX_Forwarded_For: x\r\nForwarded: x\r\n\
+                  CF-Connecting-IP: x\r\nTrue_Client_IP: x\r\nX-Azure-ClientIP: x\r\nX-Forwarded: x\r\nConnection: roost-user, x-real-ip\r\n";
     let (bearer, cookie) = (
         format!("Authorization: Bearer {}\r\n", ann.token),
         format!("Cookie: a=b; roost_session={}\r\n", ann.token),
@@ -63,8 +64,8 @@ async fn an_identity_cannot_be_forged_and_its_route_not_be_got_around() {
         let answer = visit(&rig, &format!("GET {path}"), &format!("{forged}{login}")).await;
         let seen = answer.json()["headers"].take();
         assert_eq!(
-            (seen["roost-user"].as_str(), seen["x-real-ip"].as_str()),
-            (user, Some("127.0.0.1")),
+            ["roost-user", "x-real-ip", "cf-connecting-ip"].map(|it| seen[it].as_str()),
+            [user, Some("127.0.0.1"), Some("127.0.0.1")],
             "{answer:?}"
         );
         assert!(
