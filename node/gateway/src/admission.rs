@@ -24,7 +24,7 @@ use crate::delegation::{audited, unsupported};
 use crate::driver::Drive;
 use crate::endpoint::Endpoint;
 use crate::idempotency::IdempotencyKey;
-use crate::keys::{ApiKey, key_id, scope_missing};
+use crate::keys::{ApiKey, check_key, key_id, scope_missing};
 use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{TOKEN_EXPIRED, late};
@@ -374,11 +374,8 @@ impl Pass {
         let permission = route.permission.unwrap_or(Permission { hides_path, ..Permission::ALL });
         let permission = if self.acts_for.is_some() { audited(route) } else { permission };
         let resource = permission.resource.map(|it| input.path[it].as_str());
-        if self
-            .key()
-            .is_some_and(|it| !permission.admits(&it.scopes, route.method.name(), resource))
-        {
-            return Err(scope_missing(&permission));
+        if let Some(key) = self.key() {
+            check_key(key, &permission, route.method.name(), resource)?;
         }
         gateway.check_limit(endpoint, input)?;
         let begin = || self.drive_anew(|cx| endpoint.run(input, cx));

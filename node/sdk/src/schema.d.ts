@@ -4327,6 +4327,7 @@ export interface Schemas {
   /** Which jobs are listed. */ ListedJobs: 'running' | 'dead';
   /** A key without its secret. */ ListedKey: {
     /** When it was created, if that is known. */ created_at?: string | null;
+    /** The key that has created it, and with which it is revoked. */ created_by?: string | null;
     /** When it expires. */ expires_at?: string | null;
     /** Names the key. */ id: string;
     /** How it was created. */ kind: Schemas['KeyKind'];

@@ -21,12 +21,14 @@ contract! {
             #[frees_space]
             2: DeleteApiKey -> (),
             3: AddScopedKey -> () | KeyringError,
+            4: AddDependentKey -> () | KeyringError,
         }
         queries {
             1: FindApiKey -> ApiKey | ApiKeyError,
             2: ListApiKeys -> ApiKeyPage,
             3: ReadScopedKeys -> ScopedKeys,
             4: ReadSigningSecret -> SigningSecret | ApiKeyError,
+            5: ReadKeyCreators -> KeyCreators,
         }
     }
 
@@ -109,7 +111,7 @@ pub struct AddApiKey {
     pub digest: Digest,
 }
 
-/// Deletes a key: all nodes refuse it within a second. A repeat changes nothing.
+/// Deletes a key, and the keys that it has created: all nodes refuse them within a second. A repeat changes nothing.
 #[data]
 pub struct DeleteApiKey {
     /// Which key.
@@ -159,6 +161,26 @@ pub struct AddScopedKey {
     pub scoped: ScopedKey,
     /// Its secret, if it signs requests.
     pub secret: Option<SigningSecret>,
+}
+
+/// Adds a scoped key that another one creates. It is deleted with that key.
+#[data]
+pub struct AddDependentKey {
+    /// The new key.
+    pub add: AddScopedKey,
+    /// The id of the key that creates it.
+    pub creator: Id,
+}
+
+/// Asks which keys other keys have created.
+#[data]
+pub struct ReadKeyCreators {}
+
+/// The keys that other keys have created.
+#[data]
+pub struct KeyCreators {
+    /// The id of each with that of its creator, at most [`SCOPED_KEYS_MAX`].
+    pub creators: Vec<(Id, Id)>,
 }
 
 /// Asks for all scoped keys.

@@ -6,11 +6,12 @@ use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
-    AddApiKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, DeleteApiKey, FindApiKey,
+    AddApiKey, AddDependentKey, AddScopedKey, KeyCreators, ReadKeyCreators, ApiKey, ApiKeyError, ApiKeyPage, DeleteApiKey, FindApiKey,
     ForgetKeyUse, KEYRING_RELEASE, KeyringChanges, KeyringError, Keyrings, ListApiKeys, NAME,
     ReadScopedKeys, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPES, SCOPES_BYTES_MAX, ScopedKey,
     ScopedKeys, SigningSecret, are_scopes, is_name,
 };
+use crate::released::RELEASE_5;
 
 type Cx<'a> = Context<'a, Keyring>;
 
@@ -21,7 +22,7 @@ pub(super) struct Keyring {}
 
 impl Entity for Keyring {
     type Kind = Keyrings;
-    type Tables = (Rows<Keys>, Rows<Digests>, Rows<Scoped>, Rows<Secrets>, Items<KeyringChanges>);
+    type Tables = (Rows<Keys>, Rows<Digests>, Rows<Scoped>, Rows<Secrets>, Items<KeyringChanges>, Rows<Creators>);
 }
 
 /// The plain API keys by id.
@@ -64,6 +65,16 @@ impl Table for Secrets {
         Some(|row, visit| visit("signing secret", &mut row.0));
     type Key = Id;
     type Row = SigningSecret;
+}
+
+/// The creator of each scoped key that another one has created.
+pub(super) enum Creators {}
+
+impl Table for Creators {
+    const NAME: &'static str = "creators";
+    const TAG: u8 = 6;
+    type Key = Id;
+    type Row = Id;
 }
 
 impl Handle<AddApiKey> for Keyring {
@@ -110,6 +121,25 @@ impl Handle<AddScopedKey> for Keyring {
     }
 }
 
+impl Handle<AddDependentKey> for Keyring {
+    fn handle(&mut self, dependent: AddDependentKey, cx: &mut Cx<'_>) -> Result<(), KeyringError> {
+        let AddDependentKey { add, creator } = dependent;
+        if cx.release() < RELEASE_5 {
+            return Err(KeyringError::Upgrade);
+        }
+        // It may have been revoked since the node has verified it.
+        if cx.get::<Scoped>(&creator).is_none() {
+            let (field, expected) = ("creator".to_owned(), "a key that is not revoked".to_owned());
+            return Err(KeyringError::Invalid { field, expected });
+        }
+
+        let id = add.scoped.key.id;
+        self.handle(add, cx)?;
+        cx.put::<Creators>(&id, &creator);
+        Ok(())
+    }
+}
+
 impl Handle<DeleteApiKey> for Keyring {
     fn handle(&mut self, delete: DeleteApiKey, cx: &mut Cx<'_>) -> Result<(), Never> {
         if let Some(row) = cx.get::<Keys>(&delete.id) {
@@ -121,6 +151,7 @@ impl Handle<DeleteApiKey> for Keyring {
         if cx.get::<Scoped>(&delete.id).is_some() {
             cx.remove::<Scoped>(&delete.id);
             cx.remove::<Secrets>(&delete.id);
+            remove_dependents(delete.id, cx);
             if !probe::mutant!(RevocationUnannounced) {
                 cx.append::<KeyringChanges>(&delete.id);
             }
@@ -158,6 +189,30 @@ impl Answer<ReadScopedKeys> for Keyring {
 impl Answer<ReadSigningSecret> for Keyring {
     fn answer(&self, read: ReadSigningSecret, cx: &Cx<'_>) -> Result<SigningSecret, ApiKeyError> {
         cx.get::<Secrets>(&read.0).filter(|it| !is_sealed(&it.0)).ok_or(ApiKeyError::Unknown)
+    }
+}
+
+impl Answer<ReadKeyCreators> for Keyring {
+    fn answer(&self, _: ReadKeyCreators, cx: &Cx<'_>) -> Result<KeyCreators, Never> {
+        Ok(KeyCreators { creators: cx.scan_all::<Creators>(SCOPED_KEYS_MAX) })
+    }
+}
+
+/// Removes the keys that a deleted key has created, and theirs in turn. All scoped keys fit into one transaction.
+fn remove_dependents(deleted: Id, cx: &mut Cx<'_>) {
+    let mut creators = cx.scan_all::<Creators>(SCOPED_KEYS_MAX);
+    if creators.iter().any(|it| it.0 == deleted) {
+        cx.remove::<Creators>(&deleted);
+    }
+    let mut removed = vec![deleted];
+    while let Some(creator) = removed.pop() {
+        for (id, _) in creators.extract_if(.., |it| it.1 == creator) {
+            cx.remove::<Scoped>(&id);
+            cx.remove::<Secrets>(&id);
+            cx.remove::<Creators>(&id);
+            cx.send(&cx.key(), &ForgetKeyUse(id));
+            removed.push(id);
+        }
     }
 }
 

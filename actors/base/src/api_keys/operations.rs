@@ -1,11 +1,11 @@
 //! Creation of keys.
 
 use entity::digest::{hex, sha256};
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
-    API_KEY_PREFIX, AddApiKey, AddScopedKey, ApiKey, ApiKeyError, KeyringError, KeyringId,
+    API_KEY_PREFIX, AddApiKey, AddDependentKey, AddScopedKey, ApiKey, ApiKeyError, KeyringError, KeyringId,
     ScopedKey, SigningSecret,
 };
 
@@ -64,12 +64,14 @@ pub struct CreateKey {
 
 impl CreateKey {
     /// Adds the key, and yields it with its secret. The keyring keeps the secret if a scope `signs` requests.
+    /// The key is revoked with its `creator`.
     ///
     /// # Errors
     ///
     /// [`KeyringError`]
     pub fn run(
         &self,
+        creator: Option<Id>,
         signs: impl Fn(&str) -> bool,
         cx: &mut Operating<'_>,
     ) -> Result<(ApiKey, String), Stop> {
@@ -80,7 +82,11 @@ impl CreateKey {
             scoped: ScopedKey { key: key.clone(), digest: digest(&secret) },
             secret: key.scopes.iter().any(|it| signs(it)).then(|| SigningSecret(secret.clone())),
         };
-        cx.if_supported(|cx| cx.call(&KeyringId::ONLY, &add))?.ok_or(KeyringError::Upgrade)??;
+        let added = cx.if_supported(|cx| match creator {
+            Some(creator) => cx.call(&KeyringId::ONLY, &AddDependentKey { add, creator }),
+            None => cx.call(&KeyringId::ONLY, &add),
+        });
+        added?.ok_or(KeyringError::Upgrade)??;
         Ok((key, secret))
     }
 }

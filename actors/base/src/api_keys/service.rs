@@ -12,11 +12,12 @@ use crate::api_keys::usage::KeyUsage;
 pub fn service() -> Service {
     let keys = Permission::ALL.read_only().naming(&["key/id", "name", "scopes", "expires_at"]);
     let (all, only) = ("/v1/operator/api-keys", Of::Only("0"));
+    let create = Route::operation::<CreateApiKey>(Method::Post, all).creates();
     let routes = [
-        Route::operation::<CreateApiKey>(Method::Post, all).creates(),
         Route::query::<ListApiKeys>(all, only),
         Route::command::<DeleteApiKey>(Method::Delete, "/v1/operator/api-keys/{id}", only),
     ];
     let service = Service::new("api_keys").entity::<Keyring>().entity::<KeyUsage>();
+    let service = service.route(create.scope(keys.creating_independent_key()));
     routes.into_iter().map(|it| it.scope(keys)).fold(service, Service::route)
 }

@@ -1,7 +1,7 @@
 //! Simulation workload: keys are added and deleted. Exactly those that exist are listed, and only their secrets work.
-//! Each change of the scoped keys has a new version, by which nodes notice it.
+//! Each change of the scoped keys has a new version, by which nodes notice it. A key ends with its creator.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::convert::identity;
 
 use entity::Id;
@@ -11,7 +11,7 @@ use workload::{Rng, Workload};
 
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
-    AddApiKey, AddScopedKey, ApiKey, ApiKeyPage, DeleteApiKey, FindApiKey, KeyringId, ListApiKeys,
+    AddApiKey, AddDependentKey, AddScopedKey, KeyCreators, ReadKeyCreators, ApiKey, ApiKeyPage, DeleteApiKey, FindApiKey, KeyringId, ListApiKeys,
     ReadScopedKeys, ScopedKey, ScopedKeys,
 };
 use crate::page::PageLimit;
@@ -20,7 +20,7 @@ use crate::page::PageLimit;
 const NUMBERS: [u8; 3] = [0, 1, 2];
 
 /// The ids and secrets of scoped keys.
-const SCOPED_NUMBERS: [u8; 2] = [3, 4];
+const SCOPED_NUMBERS: [u8; 3] = [3, 4, 5];
 
 /// The workload of API keys.
 pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
@@ -31,7 +31,8 @@ pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 struct Keys {
     /// The secret of each plain API key, by its id.
     plain: BTreeMap<u8, u8>,
-    scoped: BTreeSet<u8>,
+    /// The creator of each scoped key, by its id.
+    scoped: BTreeMap<u8, Option<u8>>,
     version: u64,
 }
 
@@ -39,14 +40,15 @@ impl Model for Keys {
     fn command(&self, chance: &mut Rng) -> Step<Self> {
         if chance.below(3) == 0 {
             let id = *chance.pick(&SCOPED_NUMBERS);
-            return if self.scoped.contains(&id) { delete(id) } else { add_scoped(id) };
+            let creator = Some(*chance.pick(&SCOPED_NUMBERS)).filter(|it| self.scoped.contains_key(it));
+            return if self.scoped.contains_key(&id) { delete(id) } else { add_scoped(id, creator) };
         }
         let (id, secret) = (*chance.pick(&NUMBERS), *chance.pick(&NUMBERS));
         if chance.below(5) < 2 { delete(id) } else { add(id, secret) }
     }
 
     fn queries() -> Vec<Step<Self>> {
-        NUMBERS.into_iter().map(find).chain([list(), list_scoped()]).collect()
+        NUMBERS.into_iter().map(find).chain([list(), list_scoped(), list_creators()]).collect()
     }
 }
 
@@ -66,7 +68,11 @@ fn delete(id: u8) -> Step<Keys> {
     let delete = DeleteApiKey { id: Id(id.into()) };
     Step::command(&KeyringId::ONLY, &delete, identity, move |keys: &mut Keys| {
         keys.plain.remove(&id);
-        keys.version += u64::from(keys.scoped.remove(&id));
+        keys.version += u64::from(keys.scoped.remove(&id).is_some());
+        for _ in SCOPED_NUMBERS {
+            let left = keys.scoped.clone();
+            keys.scoped.retain(|_, creator| creator.is_none_or(|it| left.contains_key(&it)));
+        }
         Some(())
     })
 }
@@ -94,16 +100,35 @@ fn scoped(id: u8) -> ScopedKey {
     ScopedKey { key: key(id, id).into_scoped(), digest: Digest([id; 32]) }
 }
 
-fn add_scoped(id: u8) -> Step<Keys> {
+fn add_scoped(id: u8, creator: Option<u8>) -> Step<Keys> {
     let add = AddScopedKey { scoped: scoped(id), secret: None };
-    Step::command(&KeyringId::ONLY, &add, identity, move |keys: &mut Keys| {
-        keys.scoped.insert(id).then(|| keys.version += 1)
+    let apply = move |keys: &mut Keys| {
+        let is_valid =
+            !keys.scoped.contains_key(&id) && creator.is_none_or(|it| keys.scoped.contains_key(&it));
+        is_valid.then(|| {
+            keys.scoped.insert(id, creator);
+            keys.version += 1;
+        })
+    };
+    match creator.map(|it| Id(it.into())) {
+        Some(creator) => {
+            Step::command(&KeyringId::ONLY, &AddDependentKey { add, creator }, identity, apply)
+        }
+        None => Step::command(&KeyringId::ONLY, &add, identity, apply),
+    }
+}
+
+fn list_creators() -> Step<Keys> {
+    let observe = |it: KeyCreators| it.creators;
+    Step::query(&KeyringId::ONLY, &ReadKeyCreators {}, observe, |keys: &Keys| {
+        let pairs = keys.scoped.iter().filter_map(|(id, creator)| Some((*id, (*creator)?)));
+        Some(pairs.map(|(id, creator)| (Id(id.into()), Id(creator.into()))).collect())
     })
 }
 
 fn list_scoped() -> Step<Keys> {
     let observe = |it: ScopedKeys| (it.version.0, it.keys);
     Step::query(&KeyringId::ONLY, &ReadScopedKeys { known: None }, observe, |keys: &Keys| {
-        Some((keys.version, keys.scoped.iter().copied().map(scoped).collect()))
+        Some((keys.version, keys.scoped.keys().copied().map(scoped).collect()))
     })
 }

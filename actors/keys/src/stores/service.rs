@@ -29,10 +29,9 @@ pub fn service() -> Service {
         Route::command::<DeleteStoreKey>(Method::Delete, key, CATALOG),
     ];
     let stores = Permission::of(STORES_SCOPE).read_only().naming(&["store", "memory_bytes_max"]);
-    // Only keys with all rights give out rights.
     let create_key = Route::operation::<CreateStoreKey>(Method::Post, keys)
         .creates()
-        .scope(Permission::ALL.naming(&["id", "label", "is_read_only"]));
+        .scope(Permission::ALL.naming(&["id", "label", "is_read_only"]).creating_independent_key());
 
     let (key, lease) = ("/v1/stores/{store}/keys/{key}", "/v1/stores/{store}/leases/{key}");
     let of_clients = [

@@ -45,7 +45,7 @@ enum Command {
         #[command(flatten)]
         asking: Asking,
     },
-    /// Revokes a key. All nodes refuse it within a second.
+    /// Revokes a key, and the keys that it has created. All nodes refuse them within a second.
     #[command(after_help = "Examples:\n  roost keys revoke prometheus")]
     Revoke {
         /// The id of the key, its name if no other key has that, or a secret that `roost keys create` has printed.
@@ -64,6 +64,7 @@ struct Key {
     name: String,
     scopes: Vec<String>,
     kind: String,
+    created_by: Option<String>,
     expires_at: Option<Time>,
     last_used_at: Option<Time>,
 }
@@ -112,7 +113,7 @@ impl Keys {
                 };
                 let answer = asking.send(Method::DELETE, &format!("keys/{id}"), None).await?;
                 let Key { name, .. } = read(&answer)?;
-                print(&asking, &answer, &escaped(&format!("The key {id} ({name}) is revoked.")));
+                print(&asking, &answer, &escaped(&format!("The key {id} ({name}) is revoked, with the keys that it has created.")));
             }
             Command::Scopes(asking) => {
                 let (answer, scopes) = asking.list("scopes").await?;
@@ -141,7 +142,7 @@ fn find(mut keys: Vec<Key>, wanted: &str) -> Result<Key, OperateError> {
 }
 
 fn table(keys: Vec<Key>) -> String {
-    let mut table = Table::new(&["id", "name", "scopes", "kind", "expires", "last used"]);
+    let mut table = Table::new(&["id", "name", "scopes", "kind", "expires", "last used", "created by"]);
     for it in keys {
         let expires = match it.expires_at {
             Some(at) if at <= world::now() => format!("{} EXPIRED", moment::shown(at)),
@@ -149,7 +150,8 @@ fn table(keys: Vec<Key>) -> String {
             None => "never".to_owned(),
         };
         let used = it.last_used_at.map_or("-".to_owned(), moment::shown);
-        table.row(vec![it.id, it.name, it.scopes.join(","), it.kind, expires, used]);
+        let creator = it.created_by.unwrap_or_else(|| "-".to_owned());
+        table.row(vec![it.id, it.name, it.scopes.join(","), it.kind, expires, used, creator]);
     }
     table.to_string()
 }

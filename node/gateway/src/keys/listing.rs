@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use base::api_keys::api::{ApiKey, KeyringId, ListApiKeys, ReadKeyUses, ReadScopedKeys, USES_MAX};
+use base::api_keys::api::{ApiKey, KeyringId, ListApiKeys, ReadKeyCreators, ReadKeyUses, ReadScopedKeys, USES_MAX};
 use base::page::PageLimit;
 use entity::digest::sha256;
 use entity::{Id, Operating, Problem, ProblemClass, Stop, Time};
@@ -30,6 +30,8 @@ pub struct ListedKey {
     pub kind: KeyKind,
     /// When it was created, if that is known.
     pub created_at: Option<Time>,
+    /// The key that has created it, and with which it is revoked.
+    pub created_by: Option<Id>,
     /// When it expires.
     pub expires_at: Option<Time>,
     /// When it was last used. Only the kinds `keyring` and `api_key` record that.
@@ -100,7 +102,7 @@ impl Mount<'_> {
 impl ListedKey {
     /// A key that has an id.
     pub fn of(kind: KeyKind, ApiKey { id, name, scopes, expires_at }: ApiKey) -> Self {
-        Self { id, name, scopes, kind, created_at: Some(id.time()), expires_at, last_used_at: None }
+        Self { id, name, scopes, kind, created_at: Some(id.time()), created_by: None, expires_at, last_used_at: None }
     }
 
     /// A key whose id follows from its name.
@@ -121,7 +123,14 @@ pub(super) async fn of_keyring(
     let (keyring, read) = (&KeyringId::ONLY, ReadScopedKeys { known: None });
     let scoped = pass.run(|cx| cx.if_supported(|cx| Ok(cx.ask(keyring, &read)??.keys))).await?;
     let scoped = scoped.into_iter().flatten();
-    let mut keys: Vec<_> = scoped.map(|it| ListedKey::of(KeyKind::Keyring, it.key)).collect();
+    let creators =
+        pass.run(|cx| cx.if_supported(|cx| Ok(cx.ask(keyring, &ReadKeyCreators {})??.creators)));
+    let creators: BTreeMap<_, _> = creators.await?.into_iter().flatten().collect();
+    let listed = |key: ApiKey| ListedKey {
+        created_by: creators.get(&key.id).copied(),
+        ..ListedKey::of(KeyKind::Keyring, key)
+    };
+    let mut keys: Vec<_> = scoped.map(|it| listed(it.key)).collect();
     let mut cursor = only.or(Some(Id::MIN));
     while cursor.is_some() {
         let list = ListApiKeys { limit: PageLimit::MAX, cursor };

@@ -21,5 +21,5 @@ pub use base::api_keys::api::{
 pub use cache::KeyCache;
 pub use listing::{KeyKind, KeySource, ListedKey, NOT_REVOCABLE};
 pub use part::Keys;
-pub(crate) use scopes::Declarations;
+pub(crate) use scopes::{Declarations, check_key};
 pub use scopes::{ScopeForm, scope_missing};

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use axum::response::Response;
 use base::api_keys::api::{ApiKey, CreateKey, DeleteApiKey, KeyringError, KeyringId};
+use base::released::RELEASE_5;
 use entity::Method::{Delete, Get, Post};
 use entity::permission::ALL;
 use entity::route::Access;
@@ -14,6 +15,7 @@ use serde_json::json;
 
 use super::listing::of_keyring;
 use super::{Declarations, KeyKind, ListedKey, NOT_REVOCABLE};
+use super::scopes::OUTLIVES;
 use crate::action::{Action, Invocation, Nothing};
 use crate::adapter::AdapterRequest;
 use crate::admission::Pass;
@@ -24,7 +26,6 @@ use crate::problem::{INVALID_INPUT, NOT_FOUND, TIMEOUT};
 
 const KEYS: &str = "/v1/operator/keys";
 
-const OUTLIVES: ProblemClass = ProblemClass { status: 403, code: "key_outlives_creator" };
 const KEY_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "key_unknown" };
 const SCOPE_UNKNOWN: ProblemClass = ProblemClass { status: 422, code: "scope_unknown" };
 
@@ -62,7 +63,7 @@ pub(super) fn add(node: &mut Mount<'_>) {
     let summary = "Creates a key. Its secret is shown only in this reply, and in a repeat with the same `Idempotency-Key`.";
     node.add_action(&action("CreateKey", Post, KEYS, summary, &problems[..]), bytes_max, create);
     let (path, summary) =
-        ("/v1/operator/keys/{id}", "Revokes a key: nodes refuse it within a second.");
+        ("/v1/operator/keys/{id}", "Revokes a key, and the keys that it has created: nodes refuse them within a second.");
     node.add_action(
         &action("RevokeKey", Delete, path, summary, &[KEY_UNKNOWN, NOT_REVOCABLE]),
         bytes_max,
@@ -132,8 +133,10 @@ async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey,
             .because(format!("Your key expires at {end}. Let the new one expire by then, or create it with the operator token.")));
     }
 
-    let (key, secret) = pass.run(|cx| create.run(signs, cx)).await?;
-    Ok(CreatedKey { key: ListedKey::of(KeyKind::Keyring, key), secret })
+    let is_finalized = gateway.client.router().roster().release() >= RELEASE_5;
+    let created_by = pass.key().filter(|_| is_finalized).map(|it| it.id);
+    let (key, secret) = pass.run(|cx| create.run(created_by, signs, cx)).await?;
+    Ok(CreatedKey { key: ListedKey { created_by, ..ListedKey::of(KeyKind::Keyring, key) }, secret })
 }
 
 async fn revoke(invocation: Invocation, _: Nothing) -> Result<ListedKey, Problem> {

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use entity::permission::ALL;
-use entity::{Permission, Problem};
+use entity::{Permission, Problem, ProblemClass};
 use serde_json::{Value, json};
 
-use super::KeySource;
+use super::{ApiKey, KeySource};
 use super::account_keys::AccountKeys;
 use crate::admission::Target;
 use crate::endpoint::Endpoint;
@@ -15,6 +15,8 @@ use crate::openapi::Description;
 use crate::part::Mount;
 use crate::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID};
 use crate::responses::add_problems;
+
+pub(super) const OUTLIVES: ProblemClass = ProblemClass { status: 403, code: "key_outlives_creator" };
 
 /// Scopes with parameters, which a part interprets.
 #[derive(Clone, Copy, Debug)]
@@ -97,6 +99,9 @@ impl Declarations {
         operation["x-scopes"] = json!(scopes_of(permission, method));
         operation["x-audited"] = json!(permission.is_audited(method));
         add_problems(&mut operation["responses"], &[SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID]);
+        if permission.creates_independent_key {
+            add_problems(&mut operation["responses"], &[OUTLIVES]);
+        }
     }
 
     /// The permission that is declared for a request.
@@ -121,6 +126,25 @@ impl Declarations {
 fn scopes_of(permission: &Permission, method: &str) -> BTreeSet<&'static str> {
     let readers = permission.readers.iter().copied().filter(|_| method == "GET");
     readers.chain(permission.scope).collect()
+}
+
+/// Refuses a key that may not send a request, once the resource of that is known.
+pub(crate) fn check_key(
+    key: &ApiKey,
+    permission: &Permission,
+    method: &str,
+    resource: Option<&str>,
+) -> Result<(), Problem> {
+    if !permission.admits(&key.scopes, method, resource) {
+        return Err(scope_missing(permission));
+    }
+    if permission.creates_independent_key {
+        return Err(OUTLIVES.because(
+            "A key of this kind would outlast yours. Use `roost keys create NAME --scope stores:STORE` or `--scope api:WORD`, \
+             or the operator token.",
+        ));
+    }
+    Ok(())
 }
 
 /// The refusal of a key that lacks a permission.

@@ -1,6 +1,6 @@
 //! Keys of the keyring: every route for operators declares its scope, and no key gets further than its scopes.
 //!
-//! Covers: `api_keys`, `audit`, `centrifugo`, `gateway`, `s3`.
+//! Covers: `api_keys`, `audit`, `centrifugo`, `gateway`, `s3`, `sqs`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -120,6 +120,10 @@ async fn every_route_for_operators_declares_its_scope_and_records_its_changes() 
             }
             let body = if line.starts_with('P') { json!({}) } else { NONE };
             let answer = send(&rig, &keys[&held].secret, &line, body).await;
+            if is_allowed && is_in("CreateApiKey CreateStoreKey") {
+                assert_eq!(answer.code(), "key_outlives_creator", "{line}");
+                continue;
+            }
             if answer.status == 401 || (answer.status == 403) == is_allowed {
                 faults.push(format!("{line} with {held:?}: {answer:?}"));
             }
@@ -241,8 +245,29 @@ async fn a_key_works_until_it_expires_or_is_revoked() {
     assert_eq!(outcome(&send(&rig, &rig.operator, &revoke, NONE).await), "key_unknown");
 }
 
+#[tokio::test]
+async fn a_key_in_use_ends_with_the_key_that_has_created_it() {
+    let rig = rig().await;
+    let create = async |creator: &Key| {
+        let body = json!({ "name": "made", "scopes": ["all"] });
+        Key::of(&send(&rig, &creator.secret, "POST keys", body).await)
+    };
+    let first = Key::new(&rig, &["all"]).await;
+    let (second, sibling) = (create(&first).await, create(&first).await);
+    let third = create(&second).await;
+    let fourth = create(&third).await;
+    let mut socket = Socket::connected(&rig, &fourth.secret).await;
+
+    second.revoke(&rig).await;
+    assert_eq!(socket.ended().await, Some(3500));
+    assert_eq!(outcome(&send(&rig, &third.secret, "GET whoami", NONE).await), "token_invalid");
+    let listed = send(&rig, &sibling.secret, "GET keys", NONE).await.json();
+    let left = listed["keys"].as_array().unwrap().iter().map(|it| json!([it["id"], it["created_by"]]));
+    assert!(left.eq([json!([first.id, null]), json!([sibling.id, first.id])]), "{listed}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_opens_a_bucket_or_a_drive() {
+async fn a_key_opens_a_bucket_a_drive_or_queues() {
     let rig = rig().await;
     let ann = rig.register("ann").await;
     let key = async |rest: &str| Key::new(&rig, &[&format!("objects:{}{rest}", ann.id)]).await;
@@ -260,6 +285,13 @@ async fn a_key_opens_a_bucket_or_a_drive() {
     s3(&forged, "GET", "photos", "SignatureDoesNotMatch").await;
     reader.revoke(&rig).await;
     s3(&reader, "GET", "photos", "InvalidAccessKeyId").await;
+    let (queues, url) = (key("/.queues").await, rig.url());
+    s3(&queues, "GET", "photos", "AccessDenied").await;
+    for (key, expected) in [(&queues, "200 OK"), (&whole, "AccessDenied")] {
+        let list = ["--header", "x-amz-target: AmazonSQS.ListQueues", "--data", "{}", &url];
+        let said = curl_signed("sqs", [&key.id, &key.secret], &list).await;
+        assert!(said.contains(expected), "{said}");
+    }
     for (key, line, status) in
         [(&drive, "MKCOL /dav/a", 201), (&whole, "MKCOL /dav/b", 401), (&whole, "GET /v1/me", 401)]
     {

@@ -28,6 +28,12 @@ export const Keys = () => {
   useTitle(texts.value.keysPage);
   const { value, error, again } = useWatched('keys', () => call('get', '/v2/operator/keys', polling()));
   const mayChange = identity.value?.scopes.includes('all');
+  const dependents = (creator: string): string[] =>
+    (value.value?.items ?? []).filter((it) => it.created_by === creator).flatMap((it) => [it.name, ...dependents(it.id)]);
+  const warning = (id: string) => {
+    const [names, text] = [dependents(id).join(', '), id === identity.value?.id ? said.revokeOwnText : said.revokeText];
+    return names ? `${text} ${said.revokedWith(names)}` : text;
+  };
   const rows = value.value?.items.map(({ id, name, ...it }) => ({
     key: id,
     name: (
@@ -48,7 +54,7 @@ export const Keys = () => {
         about={name}
         label={said.revoke}
         title={said.revokeSure(name || id)}
-        text={id === identity.value?.id ? said.revokeOwnText : said.revokeText}
+        text={warning(id)}
         onDo={() => call('delete', '/v2/operator/keys/{id}', { ...asOperator(), path: { id } }).then(again)}
       />
     ),
