@@ -83,7 +83,7 @@ pub fn routes() -> Vec<Route> {
         Route::query::<ListDeadLetters>(letters, shard)
             .cursor("after")
             .item_cursor("id")
-            .scope(Permission::ALL),
+            .scope(Permission::ALL.auditing_access()),
         Route::command::<Discard>(Method::Delete, letter, shard).scope(cluster),
         Route::command::<Redrive>(Method::Post, redrive, shard).scope(cluster),
         Route::operation::<ListLockedCredentials>(Method::Get, "/v1/operator/credentials")
@@ -99,7 +99,7 @@ pub fn routes() -> Vec<Route> {
             .scope(cluster),
         Route::command::<DiscardPendingWork>(Method::Delete, work, shard)
             .scope(cluster.essential()),
-        Route::query::<ReadEvents>(events, shard).cursor("after").item_cursor("offset").scope(log),
+        Route::query::<ReadEvents>(events, shard).cursor("after").item_cursor("offset").scope(log.auditing_access()),
         Route::query::<ListConsumers>(consumers, shard).list("consumers").scope(log.metrics()),
         Route::command::<StorePosition>(Method::Put, consumer, shard).scope(log.unaudited()),
         Route::command::<ForgetConsumer>(Method::Delete, consumer, shard).scope(log),

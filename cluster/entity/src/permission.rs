@@ -29,13 +29,16 @@ pub struct Permission {
     pub creates_independent_key: bool,
 }
 
-/// How the audit log treats the requests to a route. Only [`Audit::WithReads`] records a `GET`.
+/// How the audit log treats the requests to a route. Only [`Audit::WithReads`] and [`Audit::Access`] record a `GET`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Audit {
     /// A request is refused unless its entry is on a disk.
     Required,
     /// As [`Audit::Required`], also for a `GET`.
     WithReads,
+    /// As [`Audit::Required`], in any number, and a `GET` once an hour for each target. The entries are kept apart, so that
+    /// they push no others out of the log.
+    Access,
     /// A request is served even if no disk takes its entry.
     Essential,
     /// Only the first requests of each hour are recorded.
@@ -102,6 +105,11 @@ impl Permission {
         Self { audit: Audit::WithReads, ..self }
     }
 
+    /// For routes that programs use all day, and that open accounts or show the private data of many.
+    pub const fn auditing_access(self) -> Self {
+        Self { audit: Audit::Access, ..self }
+    }
+
     /// For the data traffic of applications, and for requests that change nothing.
     pub const fn unaudited(self) -> Self {
         Self { audit: Audit::Off, ..self }
@@ -109,7 +117,7 @@ impl Permission {
 
     /// Whether the audit log records requests with a method.
     pub fn is_audited(&self, method: &str) -> bool {
-        self.audit == Audit::WithReads || method != "GET" && self.audit != Audit::Off
+        matches!(self.audit, Audit::WithReads | Audit::Access) || method != "GET" && self.audit != Audit::Off
     }
 
     /// Whether a key with these scopes may send a request. While its resource is not known, a key for any one may.

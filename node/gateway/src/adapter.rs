@@ -10,8 +10,8 @@ use axum::http::request::Parts;
 use axum::response::Response;
 use axum::routing::MethodFilter;
 use bytes::Bytes;
-use entity::Problem;
-use entity::route::Access;
+use entity::route::{Access, Input};
+use entity::{Permission, Problem};
 use futures::future::BoxFuture;
 
 use crate::admission::{Credentials, Entry, Pass};
@@ -83,6 +83,31 @@ impl AdapterRequest {
         let credentials =
             delegator.map_or(credentials, |it| Credentials::Authenticated(it.0.clone()));
         self.gateway.enter(entry, credentials).await
+    }
+
+    /// Does the work of a request that was let in, and records it in the audit log as its permission says.
+    ///
+    /// # Errors
+    ///
+    /// Those of `work`; 503 if the request cannot be recorded, and then `work` is not begun.
+    pub async fn audit<T>(
+        &self,
+        pass: &Pass,
+        (at, permission): (Adapter, Permission),
+        input: &Input,
+        work: impl Future<Output = Result<T, Problem>>,
+    ) -> Result<T, Problem> {
+        let (recorder, named) = (&self.gateway.recorder, (at.name, at.path));
+        let recording = if self.head.method.is_safe() {
+            recorder.begin_read(pass.author(), named, permission, input).await?
+        } else {
+            recorder.begin(pass.author(), named, permission, input).await?
+        };
+        let result = work.await;
+        if let Some(recording) = recording {
+            recording.end(result.as_ref().map(|_| "null")).await;
+        }
+        result
     }
 
     /// Reads its body.

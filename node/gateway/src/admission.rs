@@ -381,20 +381,22 @@ impl Pass {
         let begin = || self.drive_anew(|cx| endpoint.run(input, cx));
         let running =
             gateway.scheduler.run(self.flow(), weight_of(endpoint), Some(self.deadline()), begin);
-        if route.method == entity::Method::Get && !permission.is_audited("GET") {
-            let Some(key) = self.key() else { return running.await };
+        let (recorder, named) = (&gateway.recorder, (route.name, route.path));
+        let is_read = route.method == entity::Method::Get;
+        let recording = if is_read {
+            recorder.begin_read(self.author(), named, permission, input).await?
+        } else {
+            recorder.begin(self.author(), named, permission, input).await?
+        };
+        let result = match self.key().filter(|_| is_read) {
             // A long poll ends with its key.
-            return tokio::select! {
+            Some(key) => tokio::select! {
                 biased;
                 problem = gateway.keys().ended(key) => Err(problem),
                 result = running => result,
-            };
-        }
-        let recording = gateway
-            .recorder
-            .begin(self.author(), (route.name, route.path), permission, input)
-            .await?;
-        let result = running.await;
+            },
+            None => running.await,
+        };
         if let Some(recording) = recording {
             let json =
                 result.as_ref().map(|it| if let Reply::Json(it) = it { it.get() } else { "null" });

@@ -27,7 +27,7 @@ use crate::responses::add_problems;
 
 pub(crate) const HEADER: &str = "roost-act-as";
 
-const PERMISSION: Permission = Permission::of(USERS_SCOPE).sampled();
+const PERMISSION: Permission = Permission::of(USERS_SCOPE).auditing_access();
 
 const UNSUPPORTED: ProblemClass = ProblemClass { status: 400, code: "acting_unsupported" };
 
@@ -117,7 +117,7 @@ impl AdapterRequest {
     }
 }
 
-/// Has an adapter serve a request for a user, and records a change in the audit log.
+/// Has an adapter serve a request for a user, and records that in the audit log.
 pub(crate) async fn adapt(
     name: &'static str,
     handler: &Handler,
@@ -128,11 +128,11 @@ pub(crate) async fn adapt(
     let entry = Entry::of(&head.method, &head.uri, &head.extensions, Access::Account);
     let (acts_for, address) = (entry.visitor.acts_for.as_deref(), entry.visitor.address);
     let caller = gateway.delegator(entry, acts_for.unwrap_or_default()).await?;
+    let key = gateway.delegate_key(entry).await?;
+    let author = Author { key: key.as_deref(), acts_for, address, trace: entry.arrival.trace };
     let recording = if head.method.is_safe() {
-        None
+        gateway.recorder.begin_read(author, (name, ""), PERMISSION, &input).await?
     } else {
-        let key = gateway.delegate_key(entry).await?;
-        let author = Author { key: key.as_deref(), acts_for, address, trace: entry.arrival.trace };
         gateway.recorder.begin(author, (name, ""), PERMISSION, &input).await?
     };
 

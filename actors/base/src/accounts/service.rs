@@ -97,13 +97,13 @@ fn with_external_users(service: Service) -> Service {
     let (one, tokens) =
         ("/v1/operator/users/{external_id}", "/v1/operator/users/{external_id}/tokens");
     let (rare, by_user) = (Permission::of(USERS_SCOPE), "/v1/operator/external-ids/{user}");
-    let frequent = rare.sampled();
+    let (frequent, access) = (rare.sampled(), rare.auditing_access());
     service
         .route(Route::operation::<PutExternalUser>(Method::Put, one).scope(frequent))
         .route(Route::operation::<ReadExternalUser>(Method::Get, one).scope(rare))
         .route(Route::operation::<DeleteExternalUser>(Method::Delete, one).scope(rare))
-        .route(Route::operation::<IssueUserToken>(Method::Post, tokens).scope(frequent).creates())
-        .route(Route::operation::<RevokeUserTokens>(Method::Delete, tokens).scope(frequent))
+        .route(Route::operation::<IssueUserToken>(Method::Post, tokens).scope(access).creates())
+        .route(Route::operation::<RevokeUserTokens>(Method::Delete, tokens).scope(access))
         .route(Route::query::<ReadExternalId>(by_user, Of::Path("user")).scope(rare))
 }
 

@@ -6,7 +6,7 @@ use crate::api_keys::api::KeyringId;
 use crate::page::PageLimit;
 
 contract! {
-    /// The family of the one entity that has all entries. It shares its shard with the keyring.
+    /// The family of the two entities that have all entries: [`CHANGE_LOG`] and [`ACCESS_LOG`].
     pub AuditLogs(KeyringId) "audit.log" {
         commands {
             #[frees_space]
@@ -18,6 +18,12 @@ contract! {
     }
 }
 
+/// The entity for changes. It shares its shard with the keyring.
+pub const CHANGE_LOG: KeyringId = KeyringId::ONLY;
+
+/// The entity for issued tokens, requests for users and reads of private data, of which there may be many more.
+pub const ACCESS_LOG: KeyringId = KeyringId(1);
+
 /// Longest target of an entry, in bytes.
 pub const TARGET_BYTES_MAX: usize = 1_000;
 
@@ -27,7 +33,7 @@ pub const BATCH_ENTRIES_MAX: usize = 32;
 /// The result of a change that has begun, until its end is recorded.
 pub const UNKNOWN: &str = "unknown";
 
-/// Most entries that are kept. Beyond that the oldest are removed.
+/// Most entries that each of the two entities keeps. Beyond that the oldest are removed.
 #[derive(Debug)]
 pub enum EntriesKept {}
 

@@ -1,5 +1,7 @@
 //! Audit log entity: the entries in the order of their times.
 
+use std::cmp::Reverse;
+
 use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::Rows;
 use entity::transaction::Order;
@@ -8,9 +10,9 @@ use entity::{
     data,
 };
 
-use crate::api_keys::api::{KEYRING_RELEASE, KeyringId};
+use crate::api_keys::api::KEYRING_RELEASE;
 use crate::audit::api::{
-    AddAuditEntries, AuditEntry, AuditError, AuditLogs, AuditPage, EntriesKept, SearchAuditLog,
+    ACCESS_LOG, CHANGE_LOG, AddAuditEntries, AuditEntry, AuditError, AuditLogs, AuditPage, EntriesKept, SearchAuditLog,
     UNKNOWN,
 };
 use crate::page::page;
@@ -101,11 +103,7 @@ impl Answer<SearchAuditLog> for AuditLog {
                     .as_ref()
                     .is_none_or(|part| texts.iter().any(|it| it.to_lowercase().contains(part)))
         });
-        let (rows, next) = page(rows, search.limit.items());
-        Ok(AuditPage {
-            entries: rows.into_iter().map(|it| it.1).collect(),
-            next: next.or(examined),
-        })
+        Ok(audit_page(rows, &search, examined))
     }
 }
 
@@ -117,6 +115,27 @@ impl Operation for SearchAuditLog {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<AuditPage, Stop> {
-        Ok(cx.if_supported(|cx| cx.ask(&KeyringId::ONLY, self))?.ok_or(AuditError::Upgrade)??)
+        let asked = [CHANGE_LOG, ACCESS_LOG].map(|it| (it, self.clone()));
+        let pages = cx.if_supported(|cx| cx.ask_many(asked))?.ok_or(AuditError::Upgrade)?;
+        let pages = pages.into_iter().collect::<Result<Vec<_>, _>>()?;
+
+        // Both entities have been examined only down to the later of their cursors.
+        let examined = pages.iter().filter_map(|it| it.next).max();
+        let entries = pages.into_iter().flat_map(|it| it.entries);
+        let mut rows: Vec<_> =
+            entries.filter(|it| Some(it.id) >= examined).map(|it| (it.id, it)).collect();
+        // An entry that has waited on a node is in the log of changes, and its beginning may be in the other.
+        rows.sort_by_key(|(id, it)| (Reverse(*id), it.result == UNKNOWN));
+        rows.dedup_by_key(|it| it.0);
+        Ok(audit_page(rows, self, examined))
     }
+}
+
+fn audit_page(
+    rows: Vec<(Id, AuditEntry)>,
+    search: &SearchAuditLog,
+    examined: Option<Id>,
+) -> AuditPage {
+    let (rows, next) = page(rows, search.limit.items());
+    AuditPage { entries: rows.into_iter().map(|it| it.1).collect(), next: next.or(examined) }
 }

@@ -16,6 +16,7 @@ pub fn service() -> Service {
     let queues = Permission::of("jobs").read_only().naming(&["is_paused", "sweep"]);
     // Payloads are the data and the orders of every system, such as mails.
     let payloads = Permission::ALL.sampled().naming(&["job"]);
+    let reads = Permission::ALL.auditing_access();
     let jobs = "/v1/operator/queues/{queue}/jobs";
     let job = "/v1/operator/queues/{queue}/jobs/{job}";
     let pause = "/v1/operator/queues/{queue}/pause";
@@ -26,11 +27,11 @@ pub fn service() -> Service {
         .entity::<QueueOwner>()
         .on(|it: &AccountClosed| vec![(QueueOwnerId(it.user.0), CloseAllQueues { is_last: false })])
         .route(Route::operation::<InspectQueues>(Method::Get, "/v1/operator/queues").scope(queues))
-        .route(Route::operation::<InspectJobs>(Method::Get, jobs).scope(payloads))
+        .route(Route::operation::<InspectJobs>(Method::Get, jobs).scope(reads))
         .route(Route::operation::<EnqueueJob>(Method::Post, jobs).scope(payloads).creates())
         .route(Route::operation::<PauseQueue>(Method::Put, pause).scope(queues))
         .route(Route::operation::<SweepQueue>(Method::Post, sweep).scope(queues))
-        .route(Route::operation::<InspectJob>(Method::Get, job).scope(payloads))
+        .route(Route::operation::<InspectJob>(Method::Get, job).scope(reads))
         .route(Route::operation::<RetryDeadLetter>(Method::Post, retry).scope(queues))
         .route(Route::operation::<DropJob>(Method::Delete, job).scope(queues))
 }

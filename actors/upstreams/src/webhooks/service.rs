@@ -28,7 +28,7 @@ pub fn service() -> Service {
     let scope = Permission::of("webhooks").naming(&["state"]);
     // A log shows events, and responses that may quote them. A check hands every draft to a function.
     let (events, all) =
-        (Permission::of("events"), Permission::ALL.naming(&["function", "on_failure"]));
+        (Permission::of("events").auditing_access(), Permission::ALL.naming(&["function", "on_failure"]));
     let routes = [
         Route::query::<ListWebhooks>("/v1/operator/webhooks", only),
         Route::query::<ReadWebhook>(WEBHOOK, only),

@@ -1,6 +1,6 @@
 //! Recorder of changes: it stores an entry in the replicated log, or else in the spool, or else in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::api_keys::api::{KEYRING_RELEASE, KeyringId};
-use base::audit::api::{AddAuditEntries, AuditEntry, BATCH_ENTRIES_MAX, UNKNOWN};
+use base::audit::api::{ACCESS_LOG, CHANGE_LOG, AddAuditEntries, AuditEntry, BATCH_ENTRIES_MAX, UNKNOWN};
 use cluster::request::Trace;
 use entity::permission::Audit;
 use entity::route::Input;
@@ -40,11 +40,16 @@ const SAMPLES_MAX: u64 = 20;
 const SAMPLE_PERIOD: Duration = Duration::from_hours(1);
 
 /// Most entries of one key for another route in that period. A key must not push the entries of others out of the log.
-/// Changes for users are only counted beyond it, and all others are refused.
 const CHANGES_MAX: u64 = 1_000;
 
 /// The number of requests by key and operation.
 type Samples = BTreeMap<(Option<Id>, &'static str), u64>;
+
+/// Most reads that a node remembers to have recorded. Beyond that, some are recorded again within their hour.
+const READS_MAX: usize = 100_000;
+
+/// A read by key, address, operation and target.
+type Read = (Option<Id>, IpAddr, &'static str, String);
 
 /// Least time between two updates of a [`Tally`] in the log.
 const TALLY_INTERVAL: Duration = Duration::from_secs(1);
@@ -83,6 +88,8 @@ pub(crate) struct Recorder {
     /// The end of the period, and its requests.
     samples: Shared<(Time, Samples)>,
     tallies: Shared<Tallies>,
+    /// The end of the period, and the reads that are recorded in it.
+    reads: Shared<(Time, BTreeSet<Read>)>,
 }
 
 /// A change whose beginning is recorded. If this is dropped, its result stays unknown.
@@ -95,19 +102,51 @@ pub(crate) struct Recording<'a> {
     is_replicated: bool,
     /// Its number among the requests of a sampled route, or else 0.
     sample: u64,
-    samples_max: u64,
     /// Names the user for whom a server acts, before the rest of the target.
     prefix: String,
 }
 
 impl Recorder {
     pub(crate) fn new(client: Client, ports: Ports) -> Self {
-        let (spool, unwritten, waiting, samples, tallies) = Default::default();
-        Self { client, ports, spool, unwritten, waiting, samples, tallies }
+        let (spool, unwritten, waiting, samples, tallies, reads) = Default::default();
+        Self { client, ports, spool, unwritten, waiting, samples, tallies, reads }
     }
 
     pub(crate) fn open_spool(&self, path: PathBuf) {
         self.spool.get_or_init(|| Arc::new(Shared::new(Spool(path))));
+    }
+
+    /// As [`Recorder::begin`] for a `GET`, but only once an hour where programs poll.
+    pub(crate) async fn begin_read<'a>(
+        &'a self,
+        author: Author<'_>,
+        (operation, path): (&'static str, &'static str),
+        permission: Permission,
+        input: &'a Input,
+    ) -> Result<Option<Recording<'a>>, Problem> {
+        let begin = || self.begin(author, (operation, path), permission, input);
+        match permission.audit {
+            Audit::Access => {}
+            Audit::WithReads => return begin().await,
+            Audit::Required | Audit::Essential | Audit::Sampled | Audit::Off => return Ok(None),
+        }
+        // All reads for one user count as one.
+        let (name, target) = match author.acts_for {
+            Some(user) => ("", user.to_owned()),
+            None => (operation, target("", &permission, path, input, &Value::Null)),
+        };
+        let (read, now) = ((author.key.map(|it| it.id), author.address, name, target), self.client.now());
+        if self.reads.with(|(until, recorded)| now < *until && recorded.contains(&read)) {
+            return Ok(None);
+        }
+        let recording = begin().await?;
+        self.reads.with(|(until, recorded)| {
+            if now >= *until || recorded.len() == READS_MAX {
+                (*until, *recorded) = (now + SAMPLE_PERIOD, BTreeSet::new());
+            }
+            recorded.insert(read);
+        });
+        Ok(recording)
     }
 
     /// Records that a change begins, if its permission asks for that. After an error it must not be made.
@@ -124,7 +163,7 @@ impl Recorder {
         }
         let ((until, number), is_sampled) =
             (self.count_sample(key, operation), permission.audit == Audit::Sampled);
-        if number > CHANGES_MAX && key.is_some() && !is_sampled {
+        if number > CHANGES_MAX && key.is_some() && !is_sampled && permission.audit != Audit::Access {
             let detail = format!(
                 "A key makes at most {CHANGES_MAX} such changes in an hour. Wait, or use the operator token."
             );
@@ -132,10 +171,7 @@ impl Recorder {
         }
         let (id, router) = (self.ports.id(), self.client.router());
         let me = router.peers().me();
-        let (prefix, samples_max) = match author.acts_for {
-            Some(user) => (format!("for={user} "), CHANGES_MAX),
-            None => (String::new(), SAMPLES_MAX),
-        };
+        let prefix = author.acts_for.map(|user| format!("for={user} ")).unwrap_or_default();
         let entry = AuditEntry {
             id,
             at: id.time(),
@@ -153,14 +189,14 @@ impl Recorder {
             result: UNKNOWN.to_owned(),
         };
         let sample = if is_sampled { number } else { 0 };
-        if sample > samples_max {
+        if sample > SAMPLES_MAX {
             let new = || Tally { first: entry.clone(), count: 0, replicated_count: 0 };
             self.tallies
                 .with(|it| it.entry((until, key, operation)).or_insert_with(new).count += 1);
             self.waiting.notify_one();
         }
         let is_replicated =
-            sample <= samples_max && self.store_beginning(entry.clone(), permission).await?;
+            sample <= SAMPLES_MAX && self.store_beginning(entry.clone(), permission).await?;
         Ok(Some(Recording {
             recorder: self,
             entry,
@@ -169,7 +205,6 @@ impl Recorder {
             input,
             is_replicated,
             sample,
-            samples_max,
             prefix,
         }))
     }
@@ -184,7 +219,7 @@ impl Recorder {
         let is_essential = permission.audit == Audit::Essential;
         let may_spool = is_essential || entry.key.is_none();
         let limit = if may_spool { REPLICATION_TIMEOUT } else { REQUEST_DEADLINE };
-        let is_replicated = self.replicate(vec![entry.clone()], limit).await.is_ok();
+        let is_replicated = self.replicate(log_of(&permission), vec![entry.clone()], limit).await.is_ok();
         if !is_replicated {
             if !may_spool {
                 let advice = self
@@ -222,7 +257,7 @@ impl Recorder {
 
     async fn forward_once(&self) -> io::Result<()> {
         for batch in self.unwritten.with(|it| it.clone()).chunks(BATCH_ENTRIES_MAX) {
-            self.replicate(batch.to_vec(), REQUEST_DEADLINE).await?;
+            self.replicate(CHANGE_LOG, batch.to_vec(), REQUEST_DEADLINE).await?;
             self.unwritten.with(|it| drop(it.drain(..batch.len())));
         }
         self.forward_tallies().await?;
@@ -231,9 +266,9 @@ impl Recorder {
             return Ok(());
         }
         // The file may be long, so it is read only once the log answers.
-        self.replicate(Vec::new(), REQUEST_DEADLINE).await?;
+        self.replicate(CHANGE_LOG, Vec::new(), REQUEST_DEADLINE).await?;
         for batch in self.on_spool(Spool::read).await?.chunks(BATCH_ENTRIES_MAX) {
-            self.replicate(batch.to_vec(), REQUEST_DEADLINE).await?;
+            self.replicate(CHANGE_LOG, batch.to_vec(), REQUEST_DEADLINE).await?;
         }
         self.on_spool(move |it| it.remove(size)).await
     }
@@ -247,7 +282,7 @@ impl Recorder {
         due.retain(|_, it| it.replicated_count < it.count);
         for (id, Tally { first, count, .. }) in &due {
             let target = format!("({count} more in this hour)");
-            self.replicate(vec![AuditEntry { target, ..first.clone() }], REQUEST_DEADLINE).await?;
+            self.replicate(CHANGE_LOG, vec![AuditEntry { target, ..first.clone() }], REQUEST_DEADLINE).await?;
             self.tallies.with(|all| {
                 all.entry(*id).and_modify(|it| it.replicated_count = *count);
             });
@@ -258,12 +293,12 @@ impl Recorder {
         Ok(())
     }
 
-    async fn replicate(&self, entries: Vec<AuditEntry>, limit: Duration) -> io::Result<()> {
+    async fn replicate(&self, log: KeyringId, entries: Vec<AuditEntry>, limit: Duration) -> io::Result<()> {
         if self.client.router().roster().release() < KEYRING_RELEASE {
             return Err(io::Error::other("the upgrade is not finalized"));
         }
         let add = AddAuditEntries { entries };
-        match timeout(limit, call(&self.client, &KeyringId::ONLY, &add)).await? {
+        match timeout(limit, call(&self.client, &log, &add)).await? {
             Ok(Ok(())) => Ok(()),
             failed => Err(io::Error::other(format!("{failed:?}"))),
         }
@@ -309,21 +344,25 @@ impl Recorder {
     }
 }
 
+fn log_of(permission: &Permission) -> KeyringId {
+    if permission.audit == Audit::Access { ACCESS_LOG } else { CHANGE_LOG }
+}
+
 impl Recording<'_> {
     /// Records the result: the reply as JSON, or a problem. The detail of a problem may quote the input, and is left out.
     pub(crate) async fn end(mut self, result: Result<&str, &Problem>) {
         let reply = result.ok().and_then(|it| serde_json::from_str(it).ok()).unwrap_or(Value::Null);
         self.entry.target = target(&self.prefix, &self.permission, self.path, self.input, &reply);
         result.map_or_else(|it| it.class.code, |_| "ok").clone_into(&mut self.entry.result);
-        if self.sample > self.samples_max {
+        if self.sample > SAMPLES_MAX {
             return;
         }
         let (recorder, mut entry) = (self.recorder, self.entry.clone());
-        if self.sample == self.samples_max {
+        if self.sample == SAMPLES_MAX {
             entry.target += " (no more of these are recorded in this hour)";
         }
         if !self.is_replicated
-            || recorder.replicate(vec![entry.clone()], REPLICATION_TIMEOUT).await.is_err()
+            || recorder.replicate(log_of(&self.permission), vec![entry.clone()], REPLICATION_TIMEOUT).await.is_err()
         {
             // The change is made, so its result may wait in memory.
             recorder.keep(entry).await.unwrap_or_default();

@@ -94,6 +94,28 @@ async fn the_oldest_entries_go_and_bulk_traffic_is_sampled() {
 }
 
 #[tokio::test]
+async fn each_token_and_query_is_named_and_pushes_no_change_out() {
+    let mut config = quick();
+    config.settings.insert("audit.entries_kept".to_owned(), 30);
+    let rig = Rig::start(&config).await;
+    let key = Key::new(&rig, &["events", "users", "warehouse"]).await.secret;
+    send(&rig, &key, "PUT users/7", json!({})).await;
+    for _ in 0..35 {
+        send(&rig, &key, "POST users/7/tokens", json!({})).await;
+    }
+    for _ in 0..2 {
+        send(&rig, &key, "GET shards/0/events", NONE).await;
+        rig.send(ask("GET /v1/me").token(&key).header("Roost-Act-As: 7")).await;
+    }
+    let query = send(&rig, &key, "POST sql", json!({ "sql": "SELECT 1" })).await;
+    let query = format!("RunSql sql=\"SELECT 1\" {}", outcome(&query));
+    let mut expected = vec!["PutExternalUser external_id=7 ok"];
+    expected.extend(["IssueUserToken external_id=7 ok"; 27]);
+    expected.extend(["ReadEvents shard=0 ok", "Me for=7 ok", &query]);
+    shows(&rig, "&who=app", &expected).await;
+}
+
+#[tokio::test]
 async fn entries_wait_for_the_upgrade_and_only_repairs_go_on_without_a_disk() {
     let rig = Rig::of_release_2(&quick()).await;
     let operate = async |line: &str, body| outcome(&send(&rig, &rig.operator, line, body).await);

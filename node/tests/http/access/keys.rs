@@ -23,7 +23,7 @@ const FOR_ALL_RIGHTS: &str = "CreateApiKey CreateKey CreateStoreKey DeleteApiKey
     InspectJob InspectJobs ListDeadLetters MoveBlobs RevokeKey SetSystemSchedule SetUpstream SetWarehouse StartBackup StartRestore";
 
 /// All operations that are no `GET` and leave no entry.
-const UNAUDITED: &str = "AcquireLease DeleteEntry ExportLogs ExportMetrics ExportTraces PreviewTemplate PutKey ReleaseLease RenewLease RunSql \
+const UNAUDITED: &str = "AcquireLease DeleteEntry ExportLogs ExportMetrics ExportTraces PreviewTemplate PutKey ReleaseLease RenewLease \
     StorePosition Transact WriteProbe";
 
 /// The lifetime of a key that is to expire during its test.

@@ -8,7 +8,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use base::zone::Zone;
-use entity::route::Access;
+use entity::route::{Access, Input};
 use entity::{Method, Permission, Problem, Refusal};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Credentials;
@@ -26,6 +26,17 @@ use crate::part::{FAILED, Running, failed, offload};
 use crate::report::{REPORT, fingerprint};
 
 const PARQUET: &str = "application/vnd.apache.parquet";
+
+const RUN_SQL: Adapter =
+    Adapter { name: "RunSql", method: MethodFilter::POST, path: "/v1/operator/sql" };
+
+const READ_RESULTS: Adapter = Adapter {
+    name: "ReadSqlResults",
+    method: MethodFilter::GET,
+    path: "/v1/operator/reports/{name}/results",
+};
+
+const PERMISSION: Permission = Permission::of("warehouse").auditing_access().naming(&["sql"]);
 
 /// Days of results when the first one is not given.
 const RESULT_DAYS: u32 = 30;
@@ -82,8 +93,8 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
             )
             .problems(Method::Post, &own.concat())
     };
-    let at = Adapter { name: "RunSql", method: MethodFilter::POST, path: "/v1/operator/sql" };
-    node.permit(Permission::of("warehouse").unaudited(), &["ReadSqlResults", "RunSql"]);
+    node.permit(PERMISSION, &[READ_RESULTS.name, RUN_SQL.name]);
+    let at = RUN_SQL;
     node.adapter(at, running, sql);
     outline(
         at,
@@ -92,8 +103,7 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
     )
     .body(&["application/json"])
     .add(&mut node.description, "post", at.path);
-    let path = "/v1/operator/reports/{name}/results";
-    let at = Adapter { name: "ReadSqlResults", method: MethodFilter::GET, path };
+    let at = READ_RESULTS;
     node.adapter(at, running, results);
     outline(
         at,
@@ -101,7 +111,7 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
         "The first day; 30 days when not given.",
     )
     .required("path", "name", "Which report.")
-    .add(&mut node.description, "get", path);
+    .add(&mut node.description, "get", at.path);
 }
 
 async fn sql(
@@ -109,14 +119,22 @@ async fn sql(
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let _pass =
-        request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
-    let zone = running.zone().await?;
-    let (days, format) = wanted(&running, &request, &zone, u32::MAX)?;
+    let pass = request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
     let body = request.read(body).await?;
     gateway::body::check_type(&request.head.headers)?;
-    let Statement { sql } =
-        serde_json::from_value(gateway::json::object(&body)?.into()).map_err(invalid)?;
+    let input = Input { fields: gateway::json::object(&body)?, ..Input::default() };
+    let work = Box::pin(run_sql(&running, &request, &input));
+    request.audit(&pass, (RUN_SQL, PERMISSION), &input, work).await
+}
+
+async fn run_sql(
+    running: &Arc<Running>,
+    request: &AdapterRequest,
+    input: &Input,
+) -> Result<Response, Problem> {
+    let zone = running.zone().await?;
+    let (days, format) = wanted(running, request, &zone, u32::MAX)?;
+    let Statement { sql } = serde_json::from_value(input.fields.clone().into()).map_err(invalid)?;
     let settings = running.settings().await?;
     let busy = |_| OVERLOADED.because("This node runs as many queries as it may. Try again.");
     let _permit = running.queries.try_acquire().map_err(busy)?;
@@ -133,12 +151,21 @@ async fn results(
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
-    let _pass =
-        request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
+    let pass = request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
+    let name = request.head.uri.path().rsplit('/').nth(1).unwrap_or_default();
+    let input = Input { path: [("name".to_owned(), name.to_owned())].into(), ..Input::default() };
+    let work = Box::pin(read_results(&running, &request, name));
+    request.audit(&pass, (READ_RESULTS, PERMISSION), &input, work).await
+}
+
+async fn read_results(
+    running: &Arc<Running>,
+    request: &AdapterRequest,
+    name: &str,
+) -> Result<Response, Problem> {
     let zone = running.zone().await?;
-    let (days, format) = wanted(&running, &request, &zone, RESULT_DAYS)?;
-    let name = request.head.uri.path().rsplit('/').nth(1).and_then(|it| it.parse().ok());
-    let read = ReadSqlReport { name: name.ok_or_else(|| ReportError::Unknown.problem())? };
+    let (days, format) = wanted(running, request, &zone, RESULT_DAYS)?;
+    let read = ReadSqlReport { name: name.parse().ok().ok_or_else(|| ReportError::Unknown.problem())? };
     let own = fingerprint(&running.ask(&WarehouseId::ONLY, &read).await?.report, &zone);
     let settings = running.settings().await?;
 
