@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use entity::{Problem, ProblemClass};
-use runtime::reads::{Consistency, Reads, SessionStamp};
+use runtime::reads::{Consistency, FRESH_AGE_MAX, Reads, SessionStamp};
 use serde_json::{Value, json};
 
 use crate::Gateway;
@@ -44,7 +44,11 @@ impl Chosen {
             ("session", token, None) => {
                 Consistency::Session(token.map(|it| stamp(gateway, it)).transpose()?)
             }
-            ("eventual", None, bound) => Consistency::Eventual(bound.map(millis).transpose()?),
+            ("eventual", None, bound) => {
+                let allowed = Duration::from_secs(gateway.stale_read_seconds).max(FRESH_AGE_MAX);
+                let bound = bound.map(millis).transpose()?;
+                Consistency::Eventual(Some(bound.map_or(allowed, |it| it.min(allowed))))
+            }
             _ => {
                 return Err(CONSISTENCY_INVALID.because(
                     "Roost-Consistency is strong, session or eventual. Roost-Session goes with session only, and \

@@ -68,6 +68,7 @@ pub struct Gateway {
     pub(crate) scheduler: Arc<Scheduler>,
     pub(crate) trusted_proxies: Vec<Network>,
     pub(crate) plain_networks: PlainNetworks,
+    pub(crate) stale_read_seconds: u64,
     pub(crate) recorder: Arc<Recorder>,
     /// Bytes of replies to bulk requests that their clients have not read yet.
     pub(crate) spooled_reply_bytes: Arc<AtomicUsize>,
@@ -223,7 +224,7 @@ impl Gateway {
             // The default rules for log-ins would apply to the application's own routes at their paths.
             limits.retain(|it| it.routes.is_empty() || !defaults().contains(it));
         }
-        let Safety { plain_networks, .. } = Safety::read(config)?;
+        let Safety { plain_networks, stale_read_seconds, .. } = Safety::read(config)?;
         site.takes_plain_passwords = plain_networks.is_unbounded()
             && config.tls_cert_file.as_os_str().is_empty()
             && !is_local(config);
@@ -251,6 +252,7 @@ impl Gateway {
             scheduler,
             trusted_proxies: config.trusted_proxies.clone(),
             plain_networks,
+            stale_read_seconds,
             recorder: Arc::new(Recorder::new(client.clone(), ports.clone())),
             spooled_reply_bytes: Arc::default(),
             declarations: OnceLock::new(),

@@ -23,6 +23,8 @@ pub struct Safety {
     /// Whether the safe defaults hold. None: they do in a cluster that was founded with them.
     pub defaults: Option<bool>,
     pub(crate) plain_networks: PlainNetworks,
+    /// How old an eventual read may be without a quorum. It knows of no log-out or block in that time.
+    pub(crate) stale_read_seconds: u64,
 }
 
 /// The networks from which passwords are taken without TLS, besides this machine.

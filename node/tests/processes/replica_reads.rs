@@ -22,7 +22,7 @@ fn header<'a>(response: &'a str, name: &str) -> &'a str {
 }
 
 #[test]
-fn a_node_without_a_quorum_answers_eventual_reads_only() {
+fn a_node_without_a_quorum_answers_only_the_stale_reads_that_its_operator_allows() {
     let (runtime, mut machines) = (Runtime::new().unwrap(), Machines::new("replica-reads"));
     let author = runtime.block_on(Author::register(&client("abc"), 0));
     runtime.block_on(author.publish(0));
@@ -38,25 +38,32 @@ fn a_node_without_a_quorum_answers_eventual_reads_only() {
 
     machines.kill('b');
     machines.kill('c');
-    wait_until("the answer is some seconds old", || {
-        let response = read(&author, 'a', &[eventual]);
-        assert!(response.contains("post 0 of"), "{response}");
-        header(&response, "roost-age-ms").parse::<u64>().unwrap() > 2_000
-    });
-    let is_refused = |headers: &[&str]| {
-        let response = read(&author, 'a', headers);
-        assert!(response.starts_with("HTTP/1.1 50") && !response.contains("post 0"), "{response}");
-        assert!(!response.contains("roost-age-ms"), "{response}");
+    let is_refused = |node, headers: &[&str]| {
+        let response = read(&author, node, headers);
+        let is_empty = !response.contains("post 0") && !response.contains("roost-age-ms");
+        response.starts_with("HTTP/1.1 50") && is_empty
     };
     // Side by side, since each waits for the request timeout.
     std::thread::scope(|scope| {
-        scope.spawn(|| is_refused(&[eventual, "Roost-Max-Age-Ms: 2000"]));
-        is_refused(&[session, &token]);
+        let unbounded = [eventual, "Roost-Max-Age-Ms: 3600000"];
+        scope.spawn(move || wait_until("eventual reads fail", || is_refused('a', &unbounded)));
+        wait_until("sessions fail", || is_refused('a', &[session, &token]));
     });
     wait_until("no load is known", || machines.json("hot")["silent_shards"] == json!([0, 1]));
 
+    machines.settings.push(("ROOST_SAFETY", "{stale_read_seconds = 3600}"));
+    machines.start("b");
+    wait_until("b answers", || read(&author, 'b', &[eventual]).contains("post 0 of"));
+    machines.kill('a');
+    wait_until("the answer is some seconds old", || {
+        let response = read(&author, 'b', &[eventual]);
+        assert!(response.contains("post 0 of"), "{response}");
+        header(&response, "roost-age-ms").parse::<u64>().unwrap() > 2_000
+    });
+    assert!(is_refused('b', &[eventual, "Roost-Max-Age-Ms: 2000"]));
+
     machines.peers = "d";
-    lose(&mut machines, "a", "--restore target");
+    lose(&mut machines, "b", "--restore target");
     machines.start("d");
     assert!(read(&author, 'd', &[session, &token]).contains("session_token_invalid"));
     assert!(read(&author, 'd', &[session]).contains("post 0 of"));

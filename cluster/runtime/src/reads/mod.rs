@@ -18,4 +18,5 @@ mod slow;
 
 pub use consistency::{Consistency, Reads, SessionStamp};
 pub use local::CaughtUp;
+pub use replicas::FRESH_AGE_MAX;
 pub(crate) use replicas::{ReplicaReader, serve};

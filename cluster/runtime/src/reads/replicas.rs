@@ -25,9 +25,9 @@ const SERVICE: &str = "replicas.read";
 /// Timeout for the answer of a replica.
 const REPLICA_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// An older replica answers no session, and an eventual read only if no leader does. So a block or a logout is never passed
-/// over for longer, unless there is no quorum.
-const FRESH_AGE_MAX: Duration = Duration::from_secs(1);
+/// An older replica answers no session, and an eventual read only if that allows more and no leader answers. So a block or a
+/// logout is passed over no longer than by the read cache.
+pub const FRESH_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// How long an eventual read waits for a leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -91,7 +91,7 @@ impl ReplicaReader {
                 return take(found, Duration::ZERO);
             }
         }
-        if is_session {
+        if age_max <= FRESH_AGE_MAX {
             return router.ask(shard, requests, deadline).await;
         }
         let mut answers = vec![Answer::Failure(Failure::Moved); requests.len()];
