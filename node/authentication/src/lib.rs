@@ -12,7 +12,7 @@ mod user;
 mod user_tokens;
 mod web_token;
 
-pub use part::Authentication;
+pub use part::{Authentication, development_users};
 pub use user::{AuthError, User};
 pub use user_tokens::plugin;
 pub use web_token::Jwt;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway::part::Configured;
+use gateway::part::{Configured, Mount, OpenError};
 
 use crate::cache::{TokenCache, Verify};
 use crate::{AuthError, Jwt, User};
@@ -43,16 +43,31 @@ impl Authentication {
 
     /// The part for a node. `App::authenticate` adds it.
     pub fn part(self) -> Configured {
-        Configured::new(move |node| {
-            let verify = match self.method {
-                Method::Function(verify) => verify,
-                Method::Jwt(jwt) => jwt.open(node, None)?,
-            };
-            let cache = TokenCache::new(node.gateway.client.clone(), verify, self.ttl);
-            node.gateway.authenticator.set_verifier(Box::new(cache));
-            Ok(())
-        })
+        Configured::new(move |node| self.open(node))
     }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let verify = match self.method {
+            Method::Function(verify) => verify,
+            Method::Jwt(jwt) => jwt.open(node, None)?,
+        };
+        let cache = TokenCache::new(node.gateway.client.clone(), verify, self.ttl);
+        node.gateway.authenticator.set_verifier(Box::new(cache));
+        Ok(())
+    }
+}
+
+/// The last part of the nodes of `dev`. If the application has no users, the token `dev-NAME` stands for the user `NAME`.
+pub fn development_users() -> Configured {
+    Configured::new(|node| {
+        if node.gateway.authenticator.has_users() {
+            return Ok(());
+        }
+        let verify = |token: String| {
+            std::future::ready(token.strip_prefix("dev-").map(User::new).ok_or(AuthError::Invalid))
+        };
+        Authentication::from(verify).open(node)
+    })
 }
 
 impl<V, F> From<V> for Authentication

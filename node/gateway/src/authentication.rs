@@ -66,6 +66,11 @@ impl Authenticator {
         assert!(self.verifier.set(verifier).is_ok(), "call `App::authenticate` only once");
     }
 
+    /// Whether the program has accounts, or an authentication of its own.
+    pub fn has_users(&self) -> bool {
+        self.has_accounts || self.verifier.get().is_some()
+    }
+
     /// Lets in the callers that `access` admits, and yields them.
     ///
     /// For callers that are not operators, their routes do not exist.

@@ -58,6 +58,7 @@ const NAME_BYTES_MAX: usize = 32;
 pub struct App {
     application: Application,
     is_platform: bool,
+    has_authentication: bool,
     services: Vec<Service>,
     /// Holds what is added without a plugin.
     own: Plugin,
@@ -74,6 +75,7 @@ impl App {
         Self {
             application: Application { name, release: 1, retired: Vec::new() },
             is_platform: false,
+            has_authentication: false,
             services: Vec::new(),
             own: Plugin::new("application"),
             plugins: Vec::new(),
@@ -130,8 +132,9 @@ impl App {
     }
 
     /// Maps bearer tokens to users, by a [`Jwt`](crate::auth::Jwt) or an async function. Without it and without
-    /// [`accounts()`](crate::accounts()), only operators can call routes that need a token.
-    pub fn authenticate(self, authentication: impl Into<Authentication>) -> Self {
+    /// [`accounts()`](crate::accounts()), routes that need a user work only under `dev`, with the token `dev-NAME`.
+    pub fn authenticate(mut self, authentication: impl Into<Authentication>) -> Self {
+        self.has_authentication = true;
         let authentication: Authentication = authentication.into();
         let plugin = Plugin::new("authentication").after("proxy");
         self.with(plugin.part_with(move |_| Ok(authentication.clone().part())))
@@ -204,7 +207,12 @@ impl App {
     }
 
     pub(crate) fn assemble(self, plugins: Contents) -> Result<Program, CompositionError> {
-        Program::new((!self.is_platform).then_some(self.application), self.services, plugins)
+        let application = (!self.is_platform).then_some(self.application);
+        let mut program = Program::new(application, self.services, plugins)?;
+        if !self.has_authentication && program.services().iter().all(|it| it.name != "accounts") {
+            program.development_users = Some(authentication::development_users);
+        }
+        Ok(program)
     }
 }
 

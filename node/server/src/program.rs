@@ -28,6 +28,8 @@ pub struct Program {
     pub(crate) application: Option<Application>,
     pub(crate) services: Vec<Service>,
     pub(crate) plugins: Contents,
+    /// Makes the part that supplies users under `dev`, in an application that has none.
+    pub development_users: Option<fn() -> Configured>,
     /// Whether `dev` has started this node.
     pub(crate) is_development: bool,
     /// Whether an operator has started this node, and no `dev`, test or benchmark.
@@ -58,7 +60,7 @@ impl Program {
         let routes = services.iter().flat_map(|it| &it.routes);
         let routes: Vec<_> = routes.map(|it| format!("{} {}", it.method.name(), it.path)).collect();
         check_unique("route", routes.iter().map(String::as_str))?;
-        Ok(Self { application, services, plugins, is_development: false, is_production: false })
+        Ok(Self { application, services, plugins, development_users: None, is_development: false, is_production: false })
     }
 
     /// All its services.
@@ -101,7 +103,9 @@ impl Program {
         for configure in &self.plugins.configure {
             configure(config, &mut self.services, &mut registry.settings)?;
         }
-        let parts = self.plugins.parts.iter().map(|read| read(config)).collect::<Result<_, _>>()?;
+        let mut parts: Vec<_> =
+            self.plugins.parts.iter().map(|read| read(config)).collect::<Result<_, _>>()?;
+        parts.extend(self.development_users.filter(|_| self.is_development).map(|make| make()));
         Ok((registry, parts))
     }
 }

@@ -1,4 +1,4 @@
-//! The program. It has no authentication, so any client may order at the cost of any wallet.
+//! The program. It has no authentication, so only the users of `dev` can order. Any of them may name any wallet.
 
 use orders::{order, wallet};
 

@@ -125,7 +125,7 @@ pub fn service() -> Service {
     Service::new("orders")
         .needs("wallets")
         .entity::<Order>()
-        .route(Route::command::<PlaceOrder>(Method::Post, "/orders/{order}", order).anyone())
-        .route(Route::command::<Pay>(Method::Post, "/orders/{order}/pay", order).anyone())
+        .route(Route::command::<PlaceOrder>(Method::Post, "/orders/{order}", order))
+        .route(Route::command::<Pay>(Method::Post, "/orders/{order}/pay", order))
         .route(Route::query::<ShowOrder>("/orders/{order}", order).anyone())
 }

@@ -1,4 +1,6 @@
 //! The program: `cargo run -- dev` serves three nodes, and `cargo run -- --help` lists all commands.
+//!
+//! `dev` takes the token `dev-NAME` as a user. In production, add `.authenticate(..)` or `.with(roost::accounts())`.
 
 mod stock;
 #[cfg(test)]

@@ -48,11 +48,12 @@ refusals! {
     pub SellError { OutOfStock { left: i64 } => 409 "out_of_stock" "Only {left} are left." }
 }
 
+/// A route needs a user, unless it is for `anyone`.
 pub fn service() -> Service {
     let item = Of::Path("item");
     Service::new("stock")
         .entity::<Stock>()
-        .route(Route::command::<Add>(Method::Post, "/stock/{item}/add", item).anyone())
-        .route(Route::command::<Sell>(Method::Post, "/stock/{item}/sell", item).anyone())
+        .route(Route::command::<Add>(Method::Post, "/stock/{item}/add", item))
+        .route(Route::command::<Sell>(Method::Post, "/stock/{item}/sell", item))
         .route(Route::query::<Count>("/stock/{item}", item).anyone())
 }

@@ -9,10 +9,23 @@ use testkit::{ROOT, matching, program, tool, wait_until};
 
 use super::transcript;
 use crate::cluster::Cluster;
+use crate::machines::{Machines, curl, url};
 
 #[test]
 fn an_order_is_paid_as_the_manual_shows() {
     transcript::check("docs/examples.md", &program("orders"), 1);
+}
+
+#[test]
+fn a_deployed_application_has_no_users_of_dev() {
+    let mut machines = Machines::without_nodes("orders-deployed");
+    (machines.program, machines.peers) = (program("orders").display().to_string(), "a");
+    machines.start("a");
+    let (order, to) = (r#"{"wallet": "ann", "cents": 1}"#, url('a') + "/orders/1");
+    for token in [&["--oauth2-bearer", "dev-ann"][..], &[]] {
+        let answer = curl(&[token, &["--include", "--json", order, &to]].concat());
+        assert!(answer.stdout.starts_with(b"HTTP/1.1 401"), "{answer:?}");
+    }
 }
 
 #[test]

@@ -52,7 +52,8 @@ fn a_project_finds_its_bug_survives_its_leader_and_adds_a_field() {
     machines.start("abc");
     thread::scope(|scope| {
         let (sender, writes) = channel();
-        scope.spawn(move || add_tea(&sender));
+        let operator = machines.operator_token();
+        scope.spawn(move || add_tea(&sender, &operator));
         kill_leader(&mut machines, &writes);
         machines.program = new;
         roll_out(&mut machines, &writes);
@@ -115,17 +116,18 @@ fn restart_each(machines: &mut Machines, writes: &Receiver<()>) {
 }
 
 /// Adds one at a time until the receiver is dropped. Each reply shows that no write was lost or applied twice.
-fn add_tea(writes: &Sender<()>) {
+fn add_tea(writes: &Sender<()>, operator: &str) {
+    let call = r#"{"key": "tea", "command": "Add", "input": {"count": 1}}"#;
     let mut nodes = NODES.into_iter().cycle();
     for count in 1..u32::MAX {
         let key = format!("Idempotency-Key: {count}");
         let reply = wait_until("a node takes the write", || {
-            let to = url(nodes.next().expect("a cycle")) + "/stock/tea/add";
-            matching(curl(&["--json", r#"{"count": 1}"#, "-H", &key, &to]), |it| {
+            let to = url(nodes.next().expect("a cycle")) + "/v1/operator/entities/stock/call";
+            matching(curl(&["--json", call, "--oauth2-bearer", operator, "-H", &key, &to]), |it| {
                 it.status.success()
             })
         });
-        assert_eq!(String::from_utf8_lossy(&reply.stdout).trim(), count.to_string());
+        assert_eq!(String::from_utf8_lossy(&reply.stdout).trim(), format!(r#"{{"reply":{count}}}"#));
         if writes.send(()).is_err() {
             return;
         }
