@@ -99,7 +99,10 @@ pub fn routes() -> Vec<Route> {
             .scope(cluster),
         Route::command::<DiscardPendingWork>(Method::Delete, work, shard)
             .scope(cluster.essential()),
-        Route::query::<ReadEvents>(events, shard).cursor("after").item_cursor("offset").scope(log.auditing_access()),
+        Route::query::<ReadEvents>(events, shard)
+            .cursor("after")
+            .item_cursor("offset")
+            .scope(log.auditing_access()),
         Route::query::<ListConsumers>(consumers, shard).list("consumers").scope(log.metrics()),
         Route::command::<StorePosition>(Method::Put, consumer, shard).scope(log.unaudited()),
         Route::command::<ForgetConsumer>(Method::Delete, consumer, shard).scope(log),

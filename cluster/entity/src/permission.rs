@@ -57,7 +57,15 @@ impl Permission {
     /// For keys with a scope.
     pub const fn of(scope: &'static str) -> Self {
         let (scope, audit) = (Some(scope), Audit::Required);
-        Self { scope, readers: &[], resource: None, audit, named: &[], hides_path: false, creates_independent_key: false }
+        Self {
+            scope,
+            readers: &[],
+            resource: None,
+            audit,
+            named: &[],
+            hides_path: false,
+            creates_independent_key: false,
+        }
     }
 
     /// Opens `GET` to [`READ_ONLY`]. The reply must hold no secret and no private data.
@@ -117,7 +125,8 @@ impl Permission {
 
     /// Whether the audit log records requests with a method.
     pub fn is_audited(&self, method: &str) -> bool {
-        matches!(self.audit, Audit::WithReads | Audit::Access) || method != "GET" && self.audit != Audit::Off
+        matches!(self.audit, Audit::WithReads | Audit::Access)
+            || method != "GET" && self.audit != Audit::Off
     }
 
     /// Whether a key with these scopes may send a request. While its resource is not known, a key for any one may.

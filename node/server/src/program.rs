@@ -60,7 +60,14 @@ impl Program {
         let routes = services.iter().flat_map(|it| &it.routes);
         let routes: Vec<_> = routes.map(|it| format!("{} {}", it.method.name(), it.path)).collect();
         check_unique("route", routes.iter().map(String::as_str))?;
-        Ok(Self { application, services, plugins, development_users: None, is_development: false, is_production: false })
+        Ok(Self {
+            application,
+            services,
+            plugins,
+            development_users: None,
+            is_development: false,
+            is_production: false,
+        })
     }
 
     /// All its services.

@@ -6,10 +6,10 @@ use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
-    AddApiKey, AddDependentKey, AddScopedKey, KeyCreators, ReadKeyCreators, ApiKey, ApiKeyError, ApiKeyPage, DeleteApiKey, FindApiKey,
-    ForgetKeyUse, KEYRING_RELEASE, KeyringChanges, KeyringError, Keyrings, ListApiKeys, NAME,
-    ReadScopedKeys, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPES, SCOPES_BYTES_MAX, ScopedKey,
-    ScopedKeys, SigningSecret, are_scopes, is_name,
+    AddApiKey, AddDependentKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, DeleteApiKey,
+    FindApiKey, ForgetKeyUse, KEYRING_RELEASE, KeyCreators, KeyringChanges, KeyringError, Keyrings,
+    ListApiKeys, NAME, ReadKeyCreators, ReadScopedKeys, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPES,
+    SCOPES_BYTES_MAX, ScopedKey, ScopedKeys, SigningSecret, are_scopes, is_name,
 };
 use crate::released::RELEASE_5;
 
@@ -22,7 +22,14 @@ pub(super) struct Keyring {}
 
 impl Entity for Keyring {
     type Kind = Keyrings;
-    type Tables = (Rows<Keys>, Rows<Digests>, Rows<Scoped>, Rows<Secrets>, Items<KeyringChanges>, Rows<Creators>);
+    type Tables = (
+        Rows<Keys>,
+        Rows<Digests>,
+        Rows<Scoped>,
+        Rows<Secrets>,
+        Items<KeyringChanges>,
+        Rows<Creators>,
+    );
 }
 
 /// The plain API keys by id.

@@ -5,8 +5,8 @@ use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
-    API_KEY_PREFIX, AddApiKey, AddDependentKey, AddScopedKey, ApiKey, ApiKeyError, KeyringError, KeyringId,
-    ScopedKey, SigningSecret,
+    API_KEY_PREFIX, AddApiKey, AddDependentKey, AddScopedKey, ApiKey, ApiKeyError, KeyringError,
+    KeyringId, ScopedKey, SigningSecret,
 };
 
 /// Random bytes in the secret of a scoped key.

@@ -11,8 +11,8 @@ use workload::{Rng, Workload};
 
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
-    AddApiKey, AddDependentKey, AddScopedKey, KeyCreators, ReadKeyCreators, ApiKey, ApiKeyPage, DeleteApiKey, FindApiKey, KeyringId, ListApiKeys,
-    ReadScopedKeys, ScopedKey, ScopedKeys,
+    AddApiKey, AddDependentKey, AddScopedKey, ApiKey, ApiKeyPage, DeleteApiKey, FindApiKey,
+    KeyCreators, KeyringId, ListApiKeys, ReadKeyCreators, ReadScopedKeys, ScopedKey, ScopedKeys,
 };
 use crate::page::PageLimit;
 
@@ -40,8 +40,13 @@ impl Model for Keys {
     fn command(&self, chance: &mut Rng) -> Step<Self> {
         if chance.below(3) == 0 {
             let id = *chance.pick(&SCOPED_NUMBERS);
-            let creator = Some(*chance.pick(&SCOPED_NUMBERS)).filter(|it| self.scoped.contains_key(it));
-            return if self.scoped.contains_key(&id) { delete(id) } else { add_scoped(id, creator) };
+            let creator =
+                Some(*chance.pick(&SCOPED_NUMBERS)).filter(|it| self.scoped.contains_key(it));
+            return if self.scoped.contains_key(&id) {
+                delete(id)
+            } else {
+                add_scoped(id, creator)
+            };
         }
         let (id, secret) = (*chance.pick(&NUMBERS), *chance.pick(&NUMBERS));
         if chance.below(5) < 2 { delete(id) } else { add(id, secret) }
@@ -103,8 +108,8 @@ fn scoped(id: u8) -> ScopedKey {
 fn add_scoped(id: u8, creator: Option<u8>) -> Step<Keys> {
     let add = AddScopedKey { scoped: scoped(id), secret: None };
     let apply = move |keys: &mut Keys| {
-        let is_valid =
-            !keys.scoped.contains_key(&id) && creator.is_none_or(|it| keys.scoped.contains_key(&it));
+        let is_valid = !keys.scoped.contains_key(&id)
+            && creator.is_none_or(|it| keys.scoped.contains_key(&it));
         is_valid.then(|| {
             keys.scoped.insert(id, creator);
             keys.version += 1;

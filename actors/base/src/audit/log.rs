@@ -12,8 +12,8 @@ use entity::{
 
 use crate::api_keys::api::KEYRING_RELEASE;
 use crate::audit::api::{
-    ACCESS_LOG, CHANGE_LOG, AddAuditEntries, AuditEntry, AuditError, AuditLogs, AuditPage, EntriesKept, SearchAuditLog,
-    UNKNOWN,
+    ACCESS_LOG, AddAuditEntries, AuditEntry, AuditError, AuditLogs, AuditPage, CHANGE_LOG,
+    EntriesKept, SearchAuditLog, UNKNOWN,
 };
 use crate::page::page;
 

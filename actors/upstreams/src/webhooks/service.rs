@@ -27,8 +27,10 @@ pub fn service() -> Service {
     let only = Of::Only("0");
     let scope = Permission::of("webhooks").naming(&["state"]);
     // A log shows events, and responses that may quote them. A check hands every draft to a function.
-    let (events, all) =
-        (Permission::of("events").auditing_access(), Permission::ALL.naming(&["function", "on_failure"]));
+    let (events, all) = (
+        Permission::of("events").auditing_access(),
+        Permission::ALL.naming(&["function", "on_failure"]),
+    );
     let routes = [
         Route::query::<ListWebhooks>("/v1/operator/webhooks", only),
         Route::query::<ReadWebhook>(WEBHOOK, only),

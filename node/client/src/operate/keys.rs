@@ -113,7 +113,13 @@ impl Keys {
                 };
                 let answer = asking.send(Method::DELETE, &format!("keys/{id}"), None).await?;
                 let Key { name, .. } = read(&answer)?;
-                print(&asking, &answer, &escaped(&format!("The key {id} ({name}) is revoked, with the keys that it has created.")));
+                print(
+                    &asking,
+                    &answer,
+                    &escaped(&format!(
+                        "The key {id} ({name}) is revoked, with the keys that it has created."
+                    )),
+                );
             }
             Command::Scopes(asking) => {
                 let (answer, scopes) = asking.list("scopes").await?;
@@ -142,7 +148,8 @@ fn find(mut keys: Vec<Key>, wanted: &str) -> Result<Key, OperateError> {
 }
 
 fn table(keys: Vec<Key>) -> String {
-    let mut table = Table::new(&["id", "name", "scopes", "kind", "expires", "last used", "created by"]);
+    let mut table =
+        Table::new(&["id", "name", "scopes", "kind", "expires", "last used", "created by"]);
     for it in keys {
         let expires = match it.expires_at {
             Some(at) if at <= world::now() => format!("{} EXPIRED", moment::shown(at)),

@@ -8,7 +8,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::api_keys::api::{KEYRING_RELEASE, KeyringId};
-use base::audit::api::{ACCESS_LOG, CHANGE_LOG, AddAuditEntries, AuditEntry, BATCH_ENTRIES_MAX, UNKNOWN};
+use base::audit::api::{
+    ACCESS_LOG, AddAuditEntries, AuditEntry, BATCH_ENTRIES_MAX, CHANGE_LOG, UNKNOWN,
+};
 use cluster::request::Trace;
 use entity::permission::Audit;
 use entity::route::Input;
@@ -135,7 +137,8 @@ impl Recorder {
             Some(user) => ("", user.to_owned()),
             None => (operation, target("", &permission, path, input, &Value::Null)),
         };
-        let (read, now) = ((author.key.map(|it| it.id), author.address, name, target), self.client.now());
+        let (read, now) =
+            ((author.key.map(|it| it.id), author.address, name, target), self.client.now());
         if self.reads.with(|(until, recorded)| now < *until && recorded.contains(&read)) {
             return Ok(None);
         }
@@ -163,7 +166,8 @@ impl Recorder {
         }
         let ((until, number), is_sampled) =
             (self.count_sample(key, operation), permission.audit == Audit::Sampled);
-        if number > CHANGES_MAX && key.is_some() && !is_sampled && permission.audit != Audit::Access {
+        if number > CHANGES_MAX && key.is_some() && !is_sampled && permission.audit != Audit::Access
+        {
             let detail = format!(
                 "A key makes at most {CHANGES_MAX} such changes in an hour. Wait, or use the operator token."
             );
@@ -219,7 +223,8 @@ impl Recorder {
         let is_essential = permission.audit == Audit::Essential;
         let may_spool = is_essential || entry.key.is_none();
         let limit = if may_spool { REPLICATION_TIMEOUT } else { REQUEST_DEADLINE };
-        let is_replicated = self.replicate(log_of(&permission), vec![entry.clone()], limit).await.is_ok();
+        let is_replicated =
+            self.replicate(log_of(&permission), vec![entry.clone()], limit).await.is_ok();
         if !is_replicated {
             if !may_spool {
                 let advice = self
@@ -282,7 +287,12 @@ impl Recorder {
         due.retain(|_, it| it.replicated_count < it.count);
         for (id, Tally { first, count, .. }) in &due {
             let target = format!("({count} more in this hour)");
-            self.replicate(CHANGE_LOG, vec![AuditEntry { target, ..first.clone() }], REQUEST_DEADLINE).await?;
+            self.replicate(
+                CHANGE_LOG,
+                vec![AuditEntry { target, ..first.clone() }],
+                REQUEST_DEADLINE,
+            )
+            .await?;
             self.tallies.with(|all| {
                 all.entry(*id).and_modify(|it| it.replicated_count = *count);
             });
@@ -293,7 +303,12 @@ impl Recorder {
         Ok(())
     }
 
-    async fn replicate(&self, log: KeyringId, entries: Vec<AuditEntry>, limit: Duration) -> io::Result<()> {
+    async fn replicate(
+        &self,
+        log: KeyringId,
+        entries: Vec<AuditEntry>,
+        limit: Duration,
+    ) -> io::Result<()> {
         if self.client.router().roster().release() < KEYRING_RELEASE {
             return Err(io::Error::other("the upgrade is not finalized"));
         }
@@ -362,7 +377,10 @@ impl Recording<'_> {
             entry.target += " (no more of these are recorded in this hour)";
         }
         if !self.is_replicated
-            || recorder.replicate(log_of(&self.permission), vec![entry.clone()], REPLICATION_TIMEOUT).await.is_err()
+            || recorder
+                .replicate(log_of(&self.permission), vec![entry.clone()], REPLICATION_TIMEOUT)
+                .await
+                .is_err()
         {
             // The change is made, so its result may wait in memory.
             recorder.keep(entry).await.unwrap_or_default();

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use base::api_keys::api::{ApiKey, KeyringId, ListApiKeys, ReadKeyCreators, ReadKeyUses, ReadScopedKeys, USES_MAX};
+use base::api_keys::api::{
+    ApiKey, KeyringId, ListApiKeys, ReadKeyCreators, ReadKeyUses, ReadScopedKeys, USES_MAX,
+};
 use base::page::PageLimit;
 use entity::digest::sha256;
 use entity::{Id, Operating, Problem, ProblemClass, Stop, Time};
@@ -102,7 +104,16 @@ impl Mount<'_> {
 impl ListedKey {
     /// A key that has an id.
     pub fn of(kind: KeyKind, ApiKey { id, name, scopes, expires_at }: ApiKey) -> Self {
-        Self { id, name, scopes, kind, created_at: Some(id.time()), created_by: None, expires_at, last_used_at: None }
+        Self {
+            id,
+            name,
+            scopes,
+            kind,
+            created_at: Some(id.time()),
+            created_by: None,
+            expires_at,
+            last_used_at: None,
+        }
     }
 
     /// A key whose id follows from its name.

@@ -14,8 +14,8 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::listing::of_keyring;
-use super::{Declarations, KeyKind, ListedKey, NOT_REVOCABLE};
 use super::scopes::OUTLIVES;
+use super::{Declarations, KeyKind, ListedKey, NOT_REVOCABLE};
 use crate::action::{Action, Invocation, Nothing};
 use crate::adapter::AdapterRequest;
 use crate::admission::Pass;
@@ -62,8 +62,10 @@ pub(super) fn add(node: &mut Mount<'_>) {
     let problems = [KeyringError::PROBLEMS, &[OUTLIVES, SCOPE_UNKNOWN]].concat();
     let summary = "Creates a key. Its secret is shown only in this reply, and in a repeat with the same `Idempotency-Key`.";
     node.add_action(&action("CreateKey", Post, KEYS, summary, &problems[..]), bytes_max, create);
-    let (path, summary) =
-        ("/v1/operator/keys/{id}", "Revokes a key, and the keys that it has created: nodes refuse them within a second.");
+    let (path, summary) = (
+        "/v1/operator/keys/{id}",
+        "Revokes a key, and the keys that it has created: nodes refuse them within a second.",
+    );
     node.add_action(
         &action("RevokeKey", Delete, path, summary, &[KEY_UNKNOWN, NOT_REVOCABLE]),
         bytes_max,

@@ -7,8 +7,8 @@ use entity::permission::ALL;
 use entity::{Permission, Problem, ProblemClass};
 use serde_json::{Value, json};
 
-use super::{ApiKey, KeySource};
 use super::account_keys::AccountKeys;
+use super::{ApiKey, KeySource};
 use crate::admission::Target;
 use crate::endpoint::Endpoint;
 use crate::openapi::Description;
@@ -16,7 +16,8 @@ use crate::part::Mount;
 use crate::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID};
 use crate::responses::add_problems;
 
-pub(super) const OUTLIVES: ProblemClass = ProblemClass { status: 403, code: "key_outlives_creator" };
+pub(super) const OUTLIVES: ProblemClass =
+    ProblemClass { status: 403, code: "key_outlives_creator" };
 
 /// Scopes with parameters, which a part interprets.
 #[derive(Clone, Copy, Debug)]

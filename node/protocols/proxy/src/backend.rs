@@ -125,8 +125,7 @@ impl Backend {
         let members = upstream.servers.iter().map(member).collect();
         servers.with(|it| it.0.configure(policy, members, node.began.elapsed()));
         let (node, trial) = (Arc::clone(node), Shared::default());
-        let backend =
-            Arc::new(Self { upstream, revision, node, trial, servers });
+        let backend = Arc::new(Self { upstream, revision, node, trial, servers });
         if let Some(check) = backend.upstream.health_check.clone() {
             backend
                 .node

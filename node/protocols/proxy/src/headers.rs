@@ -169,8 +169,11 @@ fn address_and_id(peer: &Peer, trace: Trace) -> [HeaderValue; 2] {
 fn replace_claims(headers: &mut HeaderMap, address: &HeaderValue) {
     let claim = |name: &HeaderName| {
         let has_underscore = name.as_str().contains('_');
-        let read: Cow<'_, str> =
-            if has_underscore { name.as_str().replace('_', "-").into() } else { name.as_str().into() };
+        let read: Cow<'_, str> = if has_underscore {
+            name.as_str().replace('_', "-").into()
+        } else {
+            name.as_str().into()
+        };
         let is_address = ADDRESS_ENDINGS.iter().any(|it| read.ends_with(it));
         let is_trusted = TRUSTED.iter().chain(&IDENTITY_HEADERS).any(|it| read == *it);
         (is_address || is_trusted).then(|| (name.clone(), is_address && !has_underscore))

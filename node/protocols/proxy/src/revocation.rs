@@ -36,7 +36,8 @@ impl Revocation {
         let keys = keys.clone();
         if key_id(secret).is_some() {
             let key = key.clone();
-            let ended = async move { keys.ended(&key).map(|_| ApiKeyError::Unknown.problem()).await };
+            let ended =
+                async move { keys.ended(&key).map(|_| ApiKeyError::Unknown.problem()).await };
             return Self(Some(ended.boxed()));
         }
         let secret = secret.to_owned();
@@ -53,8 +54,11 @@ impl Revocation {
 
     /// Comes when a JWT is no longer accepted.
     pub(crate) fn of_jwt(claims: &Claims, now: Time) -> Self {
-        let end = Instant::now() + (claims.expiry() + JWT_LEEWAY).saturating_sub(now.since(Time(0)));
-        Self(Some(sleep_until(end).map(|()| TOKEN_EXPIRED.because("The token has expired.")).boxed()))
+        let end =
+            Instant::now() + (claims.expiry() + JWT_LEEWAY).saturating_sub(now.since(Time(0)));
+        Self(Some(
+            sleep_until(end).map(|()| TOKEN_EXPIRED.because("The token has expired.")).boxed(),
+        ))
     }
 
     /// Waits until the credentials have ended.

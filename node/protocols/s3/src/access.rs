@@ -167,21 +167,22 @@ impl S3Access for Gate {
             return Err(s3_error!(AccessDenied, "Sign the request with an access key."));
         };
         judge_names(cx.s3_op().name(), cx.method(), &query, cx.headers())?;
-        let credentials =
-            if let Some((owner, key)) = self.find(&access_key).await.map_err(failed)? {
-                check(&key, cx)?;
-                if let Ok(id) = access_key.parse() {
-                    self.gateway.keys().note_use(id);
-                }
-                Credentials::Key(&access_key, Caller::Account(owner.0))
-            } else if cx.extensions_mut().get::<Presigned>().is_some() {
-                return Err(s3_error!(
-                    AccessDenied,
-                    "A presigned URL or form would give this session token away. Sign it with an access key."
-                ));
-            } else {
-                Credentials::Token(&access_key)
-            };
+        let credentials = if let Some((owner, key)) =
+            self.find(&access_key).await.map_err(failed)?
+        {
+            check(&key, cx)?;
+            if let Ok(id) = access_key.parse() {
+                self.gateway.keys().note_use(id);
+            }
+            Credentials::Key(&access_key, Caller::Account(owner.0))
+        } else if cx.extensions_mut().get::<Presigned>().is_some() {
+            return Err(s3_error!(
+                AccessDenied,
+                "A presigned URL or form would give this session token away. Sign it with an access key."
+            ));
+        } else {
+            Credentials::Token(&access_key)
+        };
         let (method, uri) = (cx.method().clone(), cx.uri().clone());
         let extensions = cx.extensions_mut();
         let entry = Entry::of(&method, &uri, extensions, Access::Account);

@@ -101,7 +101,8 @@ impl Service {
         query: &[(String, String)],
         body: axum::body::Body,
     ) -> S3Result<axum::body::Body> {
-        let is_link = ["Signature", "X-Amz-Signature"].iter().any(|it| parameter(query, it).is_some());
+        let is_link =
+            ["Signature", "X-Amz-Signature"].iter().any(|it| parameter(query, it).is_some());
         if is_link || is_form(head) {
             head.extensions.insert(Presigned);
         }

@@ -46,9 +46,8 @@ impl Signature {
     ///
     /// The request is not signed, or not so.
     pub(crate) fn read(headers: Headers<'_>) -> Result<Self, Problem> {
-        let text = headers("authorization").ok_or_else(|| {
-            UNSIGNED.because("Sign the request with an access key.")
-        })?;
+        let text = headers("authorization")
+            .ok_or_else(|| UNSIGNED.because("Sign the request with an access key."))?;
         let at = headers("x-amz-date");
         let signature = at.and_then(|at| Self::parse(&text, at));
         let signature = signature.filter(|it| {
@@ -105,9 +104,8 @@ impl Signature {
         if same(&sha256(expected.as_bytes()), &sha256(self.digits.as_bytes())) {
             return Ok(());
         }
-        Err(WRONG_SIGNATURE.because(
-            "The signature is not that of the request: check the secret access key.",
-        ))
+        Err(WRONG_SIGNATURE
+            .because("The signature is not that of the request: check the secret access key."))
     }
 
     fn expected(&self, secret: &str, path: &str, headers: Headers<'_>, body: &[u8]) -> String {

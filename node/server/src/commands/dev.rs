@@ -158,7 +158,8 @@ impl Dev {
         let variables = vec![variables; usize::from(self.nodes)];
         let mut cluster = DevCluster { config, data: &self.data, variables, hints: Vec::new() };
         if program.development_users.is_some() {
-            let hint = "send `Authorization: Bearer dev-NAME` with any name; only `dev` takes these";
+            let hint =
+                "send `Authorization: Bearer dev-NAME` with any name; only `dev` takes these";
             cluster.hints.push(("users", hint.to_owned()));
         }
         for prepare in &program.plugins.dev {

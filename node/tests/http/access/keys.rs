@@ -262,7 +262,8 @@ async fn a_key_in_use_ends_with_the_key_that_has_created_it() {
     assert_eq!(socket.ended().await, Some(3500));
     assert_eq!(outcome(&send(&rig, &third.secret, "GET whoami", NONE).await), "token_invalid");
     let listed = send(&rig, &sibling.secret, "GET keys", NONE).await.json();
-    let left = listed["keys"].as_array().unwrap().iter().map(|it| json!([it["id"], it["created_by"]]));
+    let left =
+        listed["keys"].as_array().unwrap().iter().map(|it| json!([it["id"], it["created_by"]]));
     assert!(left.eq([json!([first.id, null]), json!([sibling.id, first.id])]), "{listed}");
 }
 

@@ -120,8 +120,10 @@ async fn a_jwt_passes_if_its_issuer_has_signed_it_for_this_audience() {
 #[tokio::test]
 async fn sockets_and_streams_end_with_their_credentials() {
     let (rig, server) = (rig().await, Server::start("a"));
-    let (routes, servers) =
-        (json!([{ "host": "shop.example", "api_key": {}, "needs_session": true }]), json!([{ "url": server.url }]));
+    let (routes, servers) = (
+        json!([{ "host": "shop.example", "api_key": {}, "needs_session": true }]),
+        json!([{ "url": server.url }]),
+    );
     set(&rig, json!({ "routes": routes, "servers": servers, "idle_seconds": 600 })).await;
     let public = format!("X-Api-Key: {}", Key::new(&rig, &["capture"]).await.secret);
     assert_eq!(seen(&rig, &public).await, "scope_missing");
@@ -137,7 +139,8 @@ async fn sockets_and_streams_end_with_their_credentials() {
             let request = format!(
                 "GET /{path} HTTP/1.1\r\nHost: shop.example\r\nAuthorization: Bearer {token}\r\n{headers}\r\n"
             );
-            let (mut stream, mut status) = (TcpStream::connect(rig.address).await.unwrap(), [0; 12]);
+            let (mut stream, mut status) =
+                (TcpStream::connect(rig.address).await.unwrap(), [0; 12]);
             stream.write_all(request.as_bytes()).await.unwrap();
             timeout(TIMEOUT, stream.read_exact(&mut status)).await.unwrap().unwrap();
             assert_eq!(String::from_utf8_lossy(&status), expected);

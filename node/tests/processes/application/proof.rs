@@ -127,7 +127,10 @@ fn add_tea(writes: &Sender<()>, operator: &str) {
                 it.status.success()
             })
         });
-        assert_eq!(String::from_utf8_lossy(&reply.stdout).trim(), format!(r#"{{"reply":{count}}}"#));
+        assert_eq!(
+            String::from_utf8_lossy(&reply.stdout).trim(),
+            format!(r#"{{"reply":{count}}}"#)
+        );
         if writes.send(()).is_err() {
             return;
         }

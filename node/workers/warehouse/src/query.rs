@@ -165,7 +165,8 @@ async fn read_results(
 ) -> Result<Response, Problem> {
     let zone = running.zone().await?;
     let (days, format) = wanted(running, request, &zone, RESULT_DAYS)?;
-    let read = ReadSqlReport { name: name.parse().ok().ok_or_else(|| ReportError::Unknown.problem())? };
+    let read =
+        ReadSqlReport { name: name.parse().ok().ok_or_else(|| ReportError::Unknown.problem())? };
     let own = fingerprint(&running.ask(&WarehouseId::ONLY, &read).await?.report, &zone);
     let settings = running.settings().await?;
 
