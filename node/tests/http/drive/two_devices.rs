@@ -353,7 +353,7 @@ async fn what_is_left_out_concerns_no_other_file() {
         echo 1 | tee a/p/secret a/p/._x a/p/x a/links/one; ln a/links/one a/links/two
         run a | grep 'skipped: /p/.git: a git repository'; run b; mv b/p b/q; rm -r b/links
         run b a a b; is q ls b; is x ls -A b/q
-        : >a/.roostignore; run '--accept-patterns a' b; is 'secret x' ls -A b/q
+        : >a/.roostignore; run '--accept-patterns a' '--accept-patterns b'; is 'secret x' ls -A b/q
 
         mkdir a/twins; touch a/twins/n a/twins/N "a/$(printf 'Icon\r')"; rm a/q/x
         timeout 60 sh -c 'while echo line; do sleep 0.005; done' >a/log & log=$!
