@@ -2623,6 +2623,7 @@ export interface Routes {
     body?: {
       /** The new text, at most 4096 characters. */ body?: string;
       /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
+      /** Who may read it from now on: the same readers, or fewer. What a locked account changes is for its followers at most. */ visibility?: Schemas['Visibility'] | null;
       /** The new content warning, 1 to 200 characters; `null` removes it. */ warning?: string | null;
     };
     reply: Schemas['PostCard'];
@@ -4012,7 +4013,10 @@ export interface Schemas {
     /** When it was due. */ due_at: string;
     /** Why there is no job, at most 200 bytes. */ error: string;
   };
-  /** What has come into a feed, or left it. */ FeedChannelItem: Schemas['FeedChannelItemPost'] | Schemas['FeedChannelItemWithdrawn'];
+  /** What has come into a feed, or left it. */ FeedChannelItem: Schemas['FeedChannelItemPost'] | Schemas['FeedChannelItemWithdrawn'] | Schemas['FeedChannelItemEdited'];
+  /** A post was edited. It may be older than all that the client shows. */ FeedChannelItemEdited: {
+    edited: Schemas['HomeItem'];
+  };
   /** A post has come. */ FeedChannelItemPost: {
     post: Schemas['HomeItem'];
   };
@@ -4746,7 +4750,10 @@ export interface Schemas {
     /** What the server sees in place of `path`: `/` removes it. At most 1,024 bytes. */ rewrite?: string | null;
     /** Whether the web application firewall inspects it. */ waf?: Schemas['WafRule'] | null;
   };
-  /** What has come into a feed, or left it. */ PublicChannelItem: Schemas['PublicChannelItemPost'] | Schemas['PublicChannelItemWithdrawn'];
+  /** What has come into a feed, or left it. */ PublicChannelItem: Schemas['PublicChannelItemPost'] | Schemas['PublicChannelItemWithdrawn'] | Schemas['PublicChannelItemEdited'];
+  /** A post was edited. It may be older than all that the client shows. */ PublicChannelItemEdited: {
+    edited: Schemas['HomeItem'];
+  };
   /** A post has come. */ PublicChannelItemPost: {
     post: Schemas['HomeItem'];
   };
@@ -5153,6 +5160,18 @@ export interface Schemas {
   /** What became of a link. */ Shortened: {
     /** The link, if it was made. */ link?: Schemas['LinkView'] | null;
     /** Why it was not: the code of a problem, at most 64 bytes. */ problem?: string | null;
+  };
+  /** A choice, and how many have chosen it. */ ShownChoice: {
+    /** The choice, at most 200 characters. */ text: string;
+    /** `null` until the caller has voted or the poll is closed. Its owner always gets it. */ votes?: number | null;
+  };
+  /** How a poll stands, as far as the caller may see it. */ ShownPoll: {
+    /** What can be answered, at most 8. */ choices: Schemas['ShownChoice'][];
+    /** What the caller has chosen, counted from 0. */ chosen?: number | null;
+    /** Until when it takes votes. */ closes_at: string;
+    /** Whether it takes no more. */ is_closed: boolean;
+    /** What is asked, at most 200 characters. */ question: string;
+    /** How many accounts have voted. */ voters: number;
   };
   /** Public description of the site. */ Site: {
     /** How to reach its operator, such as a mail address. May be empty. */ contact: string;

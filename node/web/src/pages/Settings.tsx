@@ -120,7 +120,13 @@ const AccountPart = () => {
       </button>
       <Problem error={error.value} />
       {isAsking.value && (
-        <Sure title={name} text={texts.value.logOutSure} action={texts.value.logOutAnyway} onDelete={leave} onClose={stay} />
+        <Sure
+          title={name}
+          text={texts.value.logOutSure}
+          action={texts.value.logOutAnyway}
+          onDelete={leave}
+          onClose={stay}
+        />
       )}
     </section>
   );

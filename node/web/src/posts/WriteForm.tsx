@@ -3,6 +3,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import type { Post } from 'roost-sdk';
 import { connection } from '../api/client';
 import { BLANK, publish, type Written } from '../api/outbox';
+import type { Visibility } from '../api/posts';
 import { EmojiButton } from '../parts/EmojiButton';
 import { Face } from '../parts/Face';
 import { Icon, type IconName } from '../parts/Icon';
@@ -51,7 +52,7 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
   const written = writing.value;
   const { body, warning, quote, poll, pictures } = written;
   const widest = isOwnLocked() ? 'followers' : 'public';
-  const visibility = written.visibility === 'public' ? widest : written.visibility;
+  const visibility: Visibility = written.visibility === 'public' ? widest : written.visibility;
   // One line until one begins to write. It does not close again: what is below would move under one's finger.
   const isBegun = useSignal(isOpen || !isBlank(written));
   const left = CHARACTERS_MAX - charactersOf(body);

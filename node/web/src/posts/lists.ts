@@ -104,7 +104,9 @@ export const edits = signal<Record<string, Pick<Post, 'body' | 'warning' | 'visi
 export function withEdits(post: Post): Post {
   const edit = edits.value[post.post];
   // A change of the audience alone leaves the time as it is.
-  return edit && Date.parse(edit.edited_at ?? '1970') >= Date.parse(post.edited_at ?? '1970') ? { ...post, ...edit } : post;
+  return edit && Date.parse(edit.edited_at ?? '1970') >= Date.parse(post.edited_at ?? '1970')
+    ? { ...post, ...edit }
+    : post;
 }
 
 /** Takes a deleted post out of all lists. */

@@ -63,7 +63,8 @@ export const ko: Texts = {
   presenceAudiences: { everyone: '모두', followed: '내가 팔로우하는 사람', only_me: '나만' },
   discoverable: '다른 사람에게 나를 추천',
   discoverableMore: '내 계정과 공개 게시물이 추천될 수 있어요. 꺼도 검색과 트렌드에는 나와요.',
-  lockAccountMore: '내가 수락한 팔로워와 언급한 사람만 예전 글을 포함한 내 글을 볼 수 있어요. 지금 팔로워는 그대로예요. 비공개를 풀면 요청이 모두 수락되고, 예전 공개 글이 다시 공개돼요.',
+  lockAccountMore:
+    '내가 수락한 팔로워와 언급한 사람만 예전 글을 포함한 내 글을 볼 수 있어요. 지금 팔로워는 그대로예요. 비공개를 풀면 요청이 모두 수락되고, 예전 공개 글이 다시 공개돼요.',
   saved: '저장했어요',
 
   myData: '내 데이터',
