@@ -17,7 +17,7 @@ use gateway::part::{Mount, OpenError, Part};
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
-use crate::access::{QueueKey, verify_anew};
+use crate::access::{FORM, SigningKeys};
 use crate::call::{Wait, read};
 use crate::errors::Failure;
 use crate::long_poll::{Polls, Turn};
@@ -43,13 +43,20 @@ const AMAZON_JSON: HeaderValue = HeaderValue::from_static("application/x-amz-jso
 #[derive(Debug)]
 pub struct Sqs;
 
+struct State {
+    keys: SigningKeys,
+    polls: Polls,
+}
+
 impl Part for Sqs {
     fn read(_: &Config) -> Result<Self, SettingError> {
         Ok(Self)
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        node.claim("Sqs", is_sqs, &Arc::new(Polls::default()), serve);
+        let keys = SigningKeys { gateway: Arc::clone(&node.gateway), objects: node.find() };
+        node.scope_form(FORM);
+        node.claim("Sqs", is_sqs, &Arc::new(State { keys, polls: Polls::default() }), serve);
         Ok(())
     }
 }
@@ -62,14 +69,14 @@ fn is_sqs(head: &Parts) -> bool {
 }
 
 async fn serve(
-    polls: Arc<Polls>,
+    state: Arc<State>,
     mut request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
     // Rate limits see every call at the root.
     let signed = std::mem::replace(&mut request.head.uri, Uri::from_static("/"));
     let target = value(&request.head.headers, TARGET).unwrap_or_default();
-    let mut response = match attempt(&polls, &request, signed.path(), body, &target).await {
+    let mut response = match attempt(&state, &request, signed.path(), body, &target).await {
         Ok((body, waited)) => {
             let mut response = Response::new(Body::from(body.to_string()));
             response.extensions_mut().insert(Waited(waited));
@@ -94,7 +101,7 @@ async fn serve(
 
 /// Yields the body of the reply, and how long its client has waited because it wanted to.
 async fn attempt(
-    polls: &Polls,
+    State { keys, polls }: &State,
     request: &AdapterRequest,
     path: &str,
     body: Body,
@@ -103,7 +110,7 @@ async fn attempt(
     let AdapterRequest { gateway, arrival, connection, head, .. } = request;
     let headers = |name: &str| value(&head.headers, name);
     let signature = Signature::read(&headers)?;
-    let (pass, body) = admit(request, &signature, (path, target), body).await?;
+    let (pass, body) = admit(keys, request, &signature, (path, target), body).await?;
     let (call, site) = (read(target, &body)?, site(request, signature.region));
 
     let mut waited = Duration::ZERO;
@@ -136,19 +143,20 @@ async fn attempt(
         if turn.is_none() {
             return Ok((reply.body, waited));
         }
-        verify_anew(gateway, &signature.key_id, &pass).await?;
+        keys.verify_anew(&signature.key_id, &pass).await?;
     }
 }
 
 /// Lets a request in, and reads its body. Its key or token is looked up first, so that no stranger has a long body read.
 async fn admit(
+    keys: &SigningKeys,
     request: &AdapterRequest,
     signature: &Signature,
     (path, target): (&str, &str),
     body: Body,
 ) -> Result<(Pass, Bytes), Problem> {
     let (gateway, id) = (&request.gateway, signature.key_id.as_str());
-    let Some(QueueKey { owner, secret }) = QueueKey::find(gateway, id, target).await? else {
+    let Some((owner, secret)) = keys.find(id, target).await? else {
         let pass = request.enter(Access::Account, Credentials::Token(id)).await?;
         return Ok((pass, read_signed(request, (signature, id), (path, target), body).await?));
     };
