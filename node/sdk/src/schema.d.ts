@@ -123,6 +123,7 @@ export interface Routes {
   /** Returns a conversation that the caller is in or is invited to, or for any channel. */ 'GET /v2/conversations/{conversation}': { path: { conversation: string }; reply: Schemas['ConversationView'] };
   /** Changes a conversation, and returns it. What is not given stays as it is. For admins; both users of a direct conversation may change its `custom`. */ 'PATCH /v2/conversations/{conversation}': {
     path: { conversation: string };
+    headers?: { 'If-Match'?: string };
     body?: {
       /** The heading under which lists group it with others, at most 100 characters; `null` removes it. */ category?: string | null;
       /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
@@ -199,6 +200,7 @@ export interface Routes {
   /** Reads one message, as the history shows it. A deleted one is unknown. */ 'GET /v2/conversations/{conversation}/messages/{seq}': { path: { conversation: string; seq: number }; reply: Schemas['MessageView'] };
   /** Changes an own message, and returns it. What is not given stays as it is. */ 'PATCH /v2/conversations/{conversation}/messages/{seq}': {
     path: { conversation: string; seq: number };
+    headers?: { 'If-Match'?: string };
     body?: {
       /** The new text, at most 4096 characters. */ body?: string;
       /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
@@ -444,6 +446,13 @@ export interface Routes {
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
+  /** Pins the links and members of files to their current revisions, and notifies the owner. Send it before an upload that may be another document. A repeat changes nothing. */ 'POST /v2/drive/pins': {
+    body: {
+      /** At most 100. */ entries: string[];
+      /** A shared folder, if it is not about one's own drive. */ share?: string | null;
+    };
+    reply: undefined;
+  };
   /** Lets a pinned link or member have the current revision of one's own file, and later ones. A repeat changes nothing. */ 'DELETE /v2/drive/pins/{pin}': {
     path: { pin: string };
     query: {
@@ -453,7 +462,7 @@ export interface Routes {
     reply: undefined;
   };
   /** Downloads ranges of contents of one's own drive, one behind the other. */ 'POST /v2/drive/ranges': { body?: { [key: string]: unknown }; reply: Blob };
-  /** Returns the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a file has at most 100. */ 'GET /v2/drive/revisions': {
+  /** Returns the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a file has at most 100. A member gets none that was replaced before the file was shared with them. */ 'GET /v2/drive/revisions': {
     query: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
@@ -947,7 +956,7 @@ export interface Routes {
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Registers a device or an address for notifications. Mail addresses and phone numbers get a code, and nothing else until it is confirmed. */ 'POST /v2/me/notifications/targets': {
+  /** Registers a device or an address for notifications. Mail addresses and phone numbers get a code, and nothing else until it is confirmed. A device is removed when the session that has registered it last is ended. */ 'POST /v2/me/notifications/targets': {
     body: {
       /** Where the user is reached. */ address: Schemas['Address'];
       /** What the user knows it by, at most 100 characters. Empty when not given. */ label?: string;
@@ -1031,6 +1040,7 @@ export interface Routes {
   };
   /** Returns the whole profile. */ 'GET /v2/me/profile': { reply: Schemas['UserProfile'] };
   /** Changes the named fields of the profile. `null` resets a field. */ 'PATCH /v2/me/profile': {
+    headers?: { 'If-Match'?: string };
     body?: {
       /** The user's biography, at most 500 characters. It may have line breaks. */ about?: string | null;
       /** The file with the user's picture. */ avatar?: string | null;
@@ -1504,7 +1514,7 @@ export interface Routes {
       /** Clients send it as `X-Api-Key`, or as a bearer token. */ secret: string;
     };
   };
-  /** Deletes a key: all nodes refuse it within a second. A repeat changes nothing. */ 'DELETE /v2/operator/api-keys/{id}': { path: { id: string }; reply: undefined };
+  /** Deletes a key, and the keys that it has created: all nodes refuse them within a second. A repeat changes nothing. */ 'DELETE /v2/operator/api-keys/{id}': { path: { id: string }; reply: undefined };
   /** Returns the application of the cluster, and the release that each node runs. */ 'GET /v2/operator/application': {
     reply: {
       /** Its name. */ name: string;
@@ -1730,7 +1740,7 @@ export interface Routes {
     path: { key: string };
     body: {
       /** The variant where no rule fits, at most 63 characters. */ default_variant: string;
-      /** Whether it has its default variant whatever the rules say. With `targeting` it has no value, as in flagd. */ is_disabled?: boolean;
+      /** Whether it is turned off: a boolean is false, and another type has its default variant. With `targeting` it has no value, as in flagd. */ is_disabled?: boolean;
       /** Whether clients without an API key may evaluate it, such as browsers. */ is_public?: boolean;
       /** The first one that fits counts; at most as many as fit. */ rules?: Schemas['FlagRule'][];
       /** In place of `rules`: an expression in the language of flagd that yields the name of a variant. */ targeting?: unknown;
@@ -1805,7 +1815,7 @@ export interface Routes {
     };
     reply: Schemas['CreatedKey'];
   };
-  /** Revokes a key: nodes refuse it within a second. */ 'DELETE /v2/operator/keys/{id}': { path: { id: string }; reply: Schemas['ListedKey'] };
+  /** Revokes a key, and the keys that it has created: nodes refuse them within a second. */ 'DELETE /v2/operator/keys/{id}': { path: { id: string }; reply: Schemas['ListedKey'] };
   /** Lists the rules of rate limits: those of operators, and those of the settings that none of them replaces. */ 'GET /v2/operator/limits': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
@@ -2453,7 +2463,7 @@ export interface Routes {
       /** The project keys and write keys with which products may send events: at most 20, of at most 100 bytes. */ capture_keys?: string[];
       /** For how many days events and results are kept: 1 to 3,660, 400 when not given. */ kept_days?: number;
       /** Pause between two loads of new events into the files, in seconds: 1 to 3,600, 60 when not given. */ load_seconds?: number;
-      /** The account that has the files. They count in its quota, and its access keys read them. */ owner: string;
+      /** The account that has the files, and in whose quota they count. When not given, a warehouse that is on keeps its owner, and any other gets one that cannot log in. */ owner?: string | null;
       /** For how many days snapshots are kept: 1 to 3,660, 7 when not given. */ snapshot_days?: number;
     };
     reply: undefined;
@@ -2584,7 +2594,17 @@ export interface Routes {
       /** What is asked, at most 200 characters. */ question: string;
     };
   };
-  /** Returns how a poll stands, and what the caller has chosen. */ 'GET /v2/polls/{poll}': { path: { poll: string }; reply: Schemas['ShownPoll'] };
+  /** Returns how a poll stands, and what the caller has chosen. */ 'GET /v2/polls/{poll}': {
+    path: { poll: string };
+    reply: {
+      /** What can be answered, at most 8. */ choices: Schemas['ShownChoice'][];
+      /** What the caller has chosen, counted from 0. */ chosen?: number | null;
+      /** Until when it takes votes. */ closes_at: string;
+      /** Whether it takes no more. */ is_closed: boolean;
+      /** What is asked, at most 200 characters. */ question: string;
+      /** How many accounts have voted. */ voters: number;
+    };
+  };
   /** Votes. An account has one vote in a poll. */ 'POST /v2/polls/{poll}/votes': {
     path: { poll: string };
     body: {
@@ -2611,7 +2631,7 @@ export interface Routes {
       /** The application's own fields. */ custom?: Schemas['Custom'] | null;
       /** The post that it quotes, which has to be public. */ quote?: Schemas['PostRef'] | null;
       /** The post that it answers. */ reply_to?: Schemas['PostRef'] | null;
-      /** Who may read it; it stays so. When not given: as for the post that it answers, or else everyone. The author whom it answers may always read it. */ visibility?: Schemas['Visibility'] | null;
+      /** Who may read it. When not given: as for the post that it answers, or else everyone. A locked account writes for its followers at most. The author whom it answers may always read it. */ visibility?: Schemas['Visibility'] | null;
       /** What readers are told before they see the text: 1 to 200 characters. */ warning?: string | null;
     };
     reply: Schemas['PostCard'];
@@ -2620,6 +2640,7 @@ export interface Routes {
   /** Reads a post or a comment by its id. */ 'GET /v2/posts/{post}': { path: { post: string }; reply: Schemas['PostCard'] };
   /** Changes an own post, and returns it. What is not given stays as it is. Readers see earlier texts and content warnings. */ 'PATCH /v2/posts/{post}': {
     path: { post: string };
+    headers?: { 'If-Match'?: string };
     body?: {
       /** The new text, at most 4096 characters. */ body?: string;
       /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
@@ -2653,7 +2674,7 @@ export interface Routes {
   };
   /** Has the preview of a link fetched unless it was, and waits for it for about a second. */ 'POST /v2/previews': {
     body: {
-      /** A text that only the readers of the link know. */ context?: string | null;
+      /** A text that only the readers of the link know, such as the id of its post. Callers with the same one share the preview. Without it, the preview is the caller's own. */ context?: string | null;
       /** The link, at most 2,048 characters. */ url: string;
     };
     reply: {
@@ -3126,7 +3147,7 @@ export interface Channels {
   /** The user's own feed, as far as it is pushed. What is pulled comes with pages only. */ feed: Schemas['FeedChannelItem'];
   /** Whom the user begins and ceases to follow, on whatever device it happens. */ follows: Schemas['FollowsChannelItem'];
   /** The user's notifications and how many are new, on whatever device they are read. */ notifications: Schemas['NotificationsChannelItem'];
-  /** The votes of a poll as they are counted, and its end. */ poll: Schemas['PollChannelItem'];
+  /** The votes of a poll as they are counted, and its end, for its owner and its voters. */ poll: Schemas['PollChannelItem'];
   /** A post that is being looked at: its comments as they come, its counts at most once a second, and its deletion. */ post: Schemas['PostChannelItem'];
   /** What one author publishes, edits and deletes. */ posts: Schemas['PostsChannelItem'];
   /** Whether a user is online, away or offline, for those who may see it. */ presence: Schemas['PresenceChannelItem'];
@@ -3444,12 +3465,12 @@ export interface Schemas {
   /** A subject as it was reported. */ CaseEvidence: {
     /** Its texts and files at that time. */ content: Schemas['SubjectContent'];
     /** When it was reported. */ created_at: string;
-    /** When this copy is erased, unless the case is closed earlier. */ expires_at: string;
+    /** When this copy is erased, unless its report is dismissed. */ expires_at: string;
   };
-  /** State of a case. Cases that are dismissed, or whose subject is restored or suspended, are removed. */ CaseState: 'open' | 'taken_down';
+  /** State of a case. Cases that are dismissed, or whose subject is restored, are removed. */ CaseState: 'open' | 'taken_down';
   /** A reported subject with its reports. */ CaseView: {
     /** The subject as it is now; none if it is deleted. */ content?: Schemas['SubjectContent'] | null;
-    /** The subject as it was reported, oldest first: at most one version for each report. Each is kept while the case is open, for 30 days at most, unless the operator erases the account of its owner. */ evidence: Schemas['CaseEvidence'][];
+    /** The subject as it was reported, oldest first: at most one version for each report. Each is kept for 30 days, unless the report is dismissed, the subject is restored, or the operator erases the account of its owner. */ evidence: Schemas['CaseEvidence'][];
     /** Oldest first, at most 20. */ reports: Schemas['UserReport'][];
     /** What was reported. */ subject: Schemas['ReportSubject'];
   };
@@ -3556,8 +3577,8 @@ export interface Schemas {
     /** The newest backup, and warnings about backups. */ backups: Schemas['BackupStatus'];
     /** The edge cache of the node that says so. */ cache: Schemas['CacheLine'];
     /** What it is called. */ cluster: string;
-    /** The upstreams of the node that says so. */ gateway: Schemas['GatewayLine'];
     /** How many copies of the data there are. */ copies: Schemas['DataCopies'];
+    /** The upstreams of the node that says so. */ gateway: Schemas['GatewayLine'];
     /** All in all. */ health: Schemas['Health'];
     /** FoundationDB as the node that says so sees it, if it is the ledger. */ ledger: Schemas['LedgerLine'] | null;
     /** The node that says so. */ node: number;
@@ -3777,8 +3798,8 @@ export interface Schemas {
   /** A link or member that gets no later revisions of a file. */ DrivePin: {
     /** What they get. */ file: Schemas['Revision'];
     /** Names the pin within its file. */ pin: string;
-    /** The link, if it is one. */ share: string | null;
-    /** The member, if it is one. */ user: string | null;
+    /** The link, if it is one. */ share?: string | null;
+    /** The member, if it is one. */ user?: string | null;
   };
   /** A reaction to a message. */ EmojiCount: {
     /** How many users have given it. */ count: number;
@@ -3857,11 +3878,17 @@ export interface Schemas {
     /** Names the rule, at most 255 characters. */ name: string;
     /** The beginning of their keys, at most 1,024 bytes. */ prefix: string;
   };
-  /** Something that belongs to a user. */ ExportItem: Schemas['ExportItemProfile'] | Schemas['ExportItemPost'] | Schemas['ExportItemComment'] | Schemas['ExportItemReaction'] | Schemas['ExportItemFollowing'] | Schemas['ExportItemFollower'] | Schemas['ExportItemBlock'] | Schemas['ExportItemMute'] | Schemas['ExportItemList'] | Schemas['ExportItemPoll'] | Schemas['ExportItemLink'] | Schemas['ExportItemFile'] | Schemas['ExportItemMessage'] | Schemas['ExportItemNotificationSettings'] | Schemas['ExportItemSearches'] | Schemas['ExportItemDriveEntry'] | Schemas['ExportItemViews'] | Schemas['ExportItemConversation'] | Schemas['ExportItemVote'];
+  /** Something that belongs to a user. */ ExportItem: Schemas['ExportItemProfile'] | Schemas['ExportItemPost'] | Schemas['ExportItemComment'] | Schemas['ExportItemReaction'] | Schemas['ExportItemFollowing'] | Schemas['ExportItemFollower'] | Schemas['ExportItemBlock'] | Schemas['ExportItemMute'] | Schemas['ExportItemList'] | Schemas['ExportItemPoll'] | Schemas['ExportItemLink'] | Schemas['ExportItemFile'] | Schemas['ExportItemMessage'] | Schemas['ExportItemNotificationSettings'] | Schemas['ExportItemSearches'] | Schemas['ExportItemDriveEntry'] | Schemas['ExportItemViews'] | Schemas['ExportItemConversation'] | Schemas['ExportItemVote'] | Schemas['ExportItemIdentity'] | Schemas['ExportItemReport'] | Schemas['ExportItemBucket'] | Schemas['ExportItemObject'];
   /** Somebody whom the user blocks. */ ExportItemBlock: {
     kind: 'block';
     /** Since when. */ since: string;
     /** Who. */ user: string;
+  };
+  /** A bucket. Its objects follow it. */ ExportItemBucket: {
+    /** When it was created. */ created_at: string;
+    kind: 'bucket';
+    /** Its name, at most 63 characters. */ name: string;
+    /** What holds for its objects. */ rules: Schemas['BucketRules'];
   };
   /** A comment on a post of another user, or a post for those only whom it mentions. */ ExportItemComment: {
     /** What is attached to it, at most 4. */ attachments: Schemas['Attachment'][];
@@ -3918,6 +3945,12 @@ export interface Schemas {
     /** Since when. */ since: string;
     /** Who. */ user: string;
   };
+  /** An identity at a provider, with which the user logs in. */ ExportItemIdentity: {
+    /** Names it. */ identity: string;
+    kind: 'identity';
+    /** The mail address or user name there, at most 100 characters. */ label: string;
+    /** The name of its provider in the settings, at most 63 characters. */ provider: string;
+  };
   /** A short link. */ ExportItemLink: {
     /** Its code, the last part of its path. */ code: string;
     /** When it was made. */ created_at: string;
@@ -3954,6 +3987,11 @@ export interface Schemas {
     /** The language of messages: English when not given, and where a text has no other. */ language: string;
     /** When nothing is sent. It goes out as one afterwards. */ quiet?: Schemas['Quiet'] | null;
     /** The time zone of the quiet hours and of the digest, UTC when not given. */ zone: Schemas['Zone'];
+  };
+  /** An object of a bucket. S3 has its bytes, and its earlier versions. */ ExportItemObject: {
+    /** The name of the bucket, at most 63 characters. */ bucket: string;
+    kind: 'object';
+    /** The object. */ object: Schemas['ListedObject'];
   };
   /** A poll that the user has opened. */ ExportItemPoll: {
     kind: 'poll';
@@ -3993,6 +4031,13 @@ export interface Schemas {
     /** To which post. */ of: Schemas['PostRef'];
     /** Which one. */ reaction: Schemas['Reaction'];
   };
+  /** A report to the moderators. */ ExportItemReport: {
+    /** What the user wrote, at most 500 characters. */ comment: string;
+    /** When it was reported. */ created_at: string;
+    kind: 'report';
+    /** Its category. */ reason: Schemas['ReportReason'];
+    /** What was reported. */ subject: Schemas['ReportSubject'];
+  };
   /** What the user has searched for lately. */ ExportItemSearches: {
     kind: 'searches';
     /** The latest first, at most 30. */ searches: Schemas['RecentSearch'][];
@@ -4013,7 +4058,7 @@ export interface Schemas {
     /** When it was due. */ due_at: string;
     /** Why there is no job, at most 200 bytes. */ error: string;
   };
-  /** What has come into a feed, or left it. */ FeedChannelItem: Schemas['FeedChannelItemPost'] | Schemas['FeedChannelItemWithdrawn'] | Schemas['FeedChannelItemEdited'];
+  /** What has come into a feed, changed, or left it. */ FeedChannelItem: Schemas['FeedChannelItemPost'] | Schemas['FeedChannelItemWithdrawn'] | Schemas['FeedChannelItemEdited'];
   /** A post was edited. It may be older than all that the client shows. */ FeedChannelItemEdited: {
     edited: Schemas['HomeItem'];
   };
@@ -4339,6 +4384,12 @@ export interface Schemas {
     /** Names its holder. */ name: string;
     /** Its permissions. */ scopes: string[];
   };
+  /** An object in a list. */ ListedObject: {
+    /** [`Object::etag`], at most 40 characters. */ etag: string;
+    /** Its key, at most 1,024 bytes. */ key: string;
+    /** [`Object::modified_at`] */ modified_at: string;
+    /** [`Object::size`] */ size: number;
+  };
   /** A row with credentials that no sealing key opens. */ LockedCredential: {
     /** The cursor for those behind it. */ id: string;
     /** The key of its entity, such as the id of an account. */ key: string;
@@ -4444,7 +4495,8 @@ export interface Schemas {
     /** What the moderator wrote, at most 500 characters. */ note: string;
     /** The account that it concerns: the subject or its owner, if that is known. */ user?: string | null;
   };
-  /** A user with their handle. */ NamedUser: {
+  /** A user with their names. */ NamedUser: {
+    /** The name to show in place of the handle, if they have one: at most 50 characters. */ display_name?: string | null;
     /** Their handle. */ handle: Schemas['HandleName'];
     /** Who. */ user: string;
   };
@@ -4750,7 +4802,7 @@ export interface Schemas {
     /** What the server sees in place of `path`: `/` removes it. At most 1,024 bytes. */ rewrite?: string | null;
     /** Whether the web application firewall inspects it. */ waf?: Schemas['WafRule'] | null;
   };
-  /** What has come into a feed, or left it. */ PublicChannelItem: Schemas['PublicChannelItemPost'] | Schemas['PublicChannelItemWithdrawn'] | Schemas['PublicChannelItemEdited'];
+  /** What has come into a feed, changed, or left it. */ PublicChannelItem: Schemas['PublicChannelItemPost'] | Schemas['PublicChannelItemWithdrawn'] | Schemas['PublicChannelItemEdited'];
   /** A post was edited. It may be older than all that the client shows. */ PublicChannelItemEdited: {
     edited: Schemas['HomeItem'];
   };
@@ -5017,7 +5069,7 @@ export interface Schemas {
   };
   /** Creates or replaces a flag: it holds on all nodes within a second. */ SetFlag: {
     /** The variant where no rule fits, at most 63 characters. */ default_variant: string;
-    /** Whether it has its default variant whatever the rules say. With `targeting` it has no value, as in flagd. */ is_disabled: boolean;
+    /** Whether it is turned off: a boolean is false, and another type has its default variant. With `targeting` it has no value, as in flagd. */ is_disabled: boolean;
     /** Whether clients without an API key may evaluate it, such as browsers. */ is_public: boolean;
     /** Its key: at most 100 letters, digits, `_`, `-` and `.`. */ key: string;
     /** The first one that fits counts; at most as many as fit. */ rules: Schemas['FlagRule'][];
@@ -5165,20 +5217,11 @@ export interface Schemas {
     /** The choice, at most 200 characters. */ text: string;
     /** `null` until the caller has voted or the poll is closed. Its owner always gets it. */ votes?: number | null;
   };
-  /** How a poll stands, as far as the caller may see it. */ ShownPoll: {
-    /** What can be answered, at most 8. */ choices: Schemas['ShownChoice'][];
-    /** What the caller has chosen, counted from 0. */ chosen?: number | null;
-    /** Until when it takes votes. */ closes_at: string;
-    /** Whether it takes no more. */ is_closed: boolean;
-    /** What is asked, at most 200 characters. */ question: string;
-    /** How many accounts have voted. */ voters: number;
-  };
   /** Public description of the site. */ Site: {
     /** How to reach its operator, such as a mail address. May be empty. */ contact: string;
     /** Its name, at most 60 characters. */ name: string;
     /** The registration policy. */ registration: Schemas['Registration'];
     /** Its rules in plain text, at most 50. */ rules: string[];
-    /** Whether any machine may send passwords without TLS. */ takes_plain_passwords?: boolean;
   };
   /** An invitation. */ SiteInvitation: {
     /** What is given at registration. */ code: string;
@@ -5472,7 +5515,7 @@ export interface Schemas {
     /** What an attack leads to. */ mode: Schemas['WafMode'];
     /** Numbers of rules that do not apply; at most as many as fit. */ rules_off: number[];
   };
-  /** Turns the warehouse on, or changes it. The first time this adds the built-in reports. */ WarehouseSettings: {
+  /** The settings of the warehouse. As a command they turn it on, or change it. */ WarehouseSettings: {
     /** Its bucket, which is created if it is missing: at most 63 characters. */ bucket: string;
     /** The project keys and write keys with which products may send events: at most 20, of at most 100 bytes. */ capture_keys: string[];
     /** For how many days events and results are kept: 1 to 3,660, 400 when not given. */ kept_days: number;

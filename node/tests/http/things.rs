@@ -208,9 +208,9 @@ async fn of_two_edits_of_one_version_one_wins() {
     let group = format!("/v2/conversations/{}", group["conversation"].as_str().unwrap());
     ann.does(&format!("PATCH {group}"), json!({ "topic": "A sofa", "category": "Jobs" })).await;
     ann.does("PATCH /v2/me/profile", json!({ "about": "Courier", "display_name": "Ann" })).await;
-    let sent = json!({ "body": "Who?", "client_id": "1" });
-    let sent = ann.does(&format!("POST {group}/messages"), sent).await;
-    let message = format!("{group}/messages/{}", sent["seq"]);
+    let asked = json!({ "body": "Who?", "client_id": "1" });
+    let asked = ann.does(&format!("POST {group}/messages"), asked).await;
+    let message = format!("{group}/messages/{}", asked["seq"]);
     let send = async |line: String, tag: &str, courier: &str| {
         let body = format!(r#"{{"custom": {{"fee": 9.90, "courier": "{courier}"}}}}"#);
         rig.send(ask(&line).token(&ann.token).header(format!("If-Match: {tag}")).json(body)).await

@@ -167,7 +167,7 @@ impl Journal {
         match &call.error {
             Some(error) if is_logged => tracing::warn!(function, trigger, error, "function failed"),
             Some(_) => {
-                tracing::warn!(function, outcome, "function failed; its calls have the error")
+                tracing::warn!(function, outcome, "function failed; its calls have the error");
             }
             None => {}
         }
