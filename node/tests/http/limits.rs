@@ -146,6 +146,9 @@ async fn no_rule_counts_nothing_or_locks_the_operator_out() {
     for route in ["POST /v2/posts", "/v1/users/{user}/*", "/bucket/*", "POST /redis"] {
         assert_eq!(set(route, "account").await.status, 204, "{route}");
     }
+    let logins = json!({ "limit": 9, "by": ["handle", "address"], "routes": ["POST /v1/reset-links/redemption"] });
+    let changed = ask("PUT /v1/operator/limits/logins").token(&rig.operator).json(logins.to_string());
+    assert_eq!(rig.send(changed).await.status, 204, "a default rule can be changed");
     until(&rig, &ask("GET /v1/me"), 429).await;
     for path in
         ["console", "console/limits", "assets/a.js", "v2/openapi.json", "v2/operator/whoami"]

@@ -127,9 +127,11 @@ impl Gateway {
 
     /// Says in a sentence which route of a rule would not be counted.
     fn check_routes(&self, rule: &SetLimit) -> Result<(), String> {
-        // They also name routes that only some settings turn on.
-        let built_in: Vec<_> =
-            [defaults(), safe_rules()].concat().into_iter().flat_map(|it| it.routes).collect();
+        // The default rules can be changed, although they name routes that only some programs count.
+        let built_in = [defaults(), safe_rules()].concat();
+        let is_built_in = |pattern: &RoutePattern| {
+            built_in.iter().any(|it| it.by == rule.by && it.routes.contains(pattern))
+        };
         let lacks_subject = |route: &&str| {
             let is_it = |it: &Endpoint| {
                 route.split_once(' ') == Some((it.route.method.name(), it.route.path))
@@ -138,11 +140,8 @@ impl Gateway {
                 .values()
                 .any(|it| is_it(it) && rule.by.iter().any(|part| lacks(it, *part)))
         };
-        for pattern in &rule.routes {
-            let routes = match self.known_routes.resolve(pattern) {
-                Err(_) if built_in.contains(pattern) => continue,
-                routes => routes?,
-            };
+        for pattern in rule.routes.iter().filter(|it| !is_built_in(it)) {
+            let routes = self.known_routes.resolve(pattern)?;
             if !routes.is_empty() && routes.iter().all(lacks_subject) {
                 return Err(format!(
                     "Requests to `{pattern}` lack the account or the field `handle` that `by` names."
