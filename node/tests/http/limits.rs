@@ -147,7 +147,8 @@ async fn no_rule_counts_nothing_or_locks_the_operator_out() {
         assert_eq!(set(route, "account").await.status, 204, "{route}");
     }
     let logins = json!({ "limit": 9, "by": ["handle", "address"], "routes": ["POST /v1/reset-links/redemption"] });
-    let changed = ask("PUT /v1/operator/limits/logins").token(&rig.operator).json(logins.to_string());
+    let changed =
+        ask("PUT /v1/operator/limits/logins").token(&rig.operator).json(logins.to_string());
     assert_eq!(rig.send(changed).await.status, 204, "a default rule can be changed");
     until(&rig, &ask("GET /v1/me"), 429).await;
     for path in
