@@ -106,6 +106,8 @@ pub(crate) struct Recording<'a> {
     sample: u64,
     /// Names the user for whom a server acts, before the rest of the target.
     prefix: String,
+    /// If it succeeds, its repeats in this hour are not recorded.
+    read: Option<Read>,
 }
 
 impl Recorder {
@@ -142,14 +144,21 @@ impl Recorder {
         if self.reads.with(|(until, recorded)| now < *until && recorded.contains(&read)) {
             return Ok(None);
         }
-        let recording = begin().await?;
+        let mut recording = begin().await?;
+        if let Some(recording) = &mut recording {
+            recording.read = Some(read);
+        }
+        Ok(recording)
+    }
+
+    fn note_read(&self, read: Read) {
+        let now = self.client.now();
         self.reads.with(|(until, recorded)| {
             if now >= *until || recorded.len() == READS_MAX {
                 (*until, *recorded) = (now + SAMPLE_PERIOD, BTreeSet::new());
             }
             recorded.insert(read);
         });
-        Ok(recording)
     }
 
     /// Records that a change begins, if its permission asks for that. After an error it must not be made.
@@ -210,6 +219,7 @@ impl Recorder {
             is_replicated,
             sample,
             prefix,
+            read: None,
         }))
     }
 
@@ -369,6 +379,9 @@ impl Recording<'_> {
         let reply = result.ok().and_then(|it| serde_json::from_str(it).ok()).unwrap_or(Value::Null);
         self.entry.target = target(&self.prefix, &self.permission, self.path, self.input, &reply);
         result.map_or_else(|it| it.class.code, |_| "ok").clone_into(&mut self.entry.result);
+        if let Some(read) = self.read.take().filter(|_| result.is_ok()) {
+            self.recorder.note_read(read);
+        }
         if self.sample > SAMPLES_MAX {
             return;
         }
