@@ -164,10 +164,19 @@ await ann.waitForFunction((old) => JSON.parse(localStorage.getItem('push')).targ
 const [renewed, ...others] = await devices();
 if (renewed.target === device.target || others.length) throw new Error('the old subscription is still there');
 if (await ann.locator('.new-address').count()) throw new Error('a site without mail asks for an address');
+// A new password ends all devices, and the next session registers this one again.
+await ann.goto(`${base}/settings/password`);
+await ann.fill('[name=old]', PASSWORD);
+await ann.fill('[name=new]', `${PASSWORD} 2`);
+const [registration] = await Promise.all([
+  ann.waitForResponse((it) => it.url().endsWith('/notifications/targets') && it.request().method() === 'POST'),
+  ann.press('[name=new]', 'Enter'),
+]);
+if (!registration.ok() || (await devices()).length !== 1) throw new Error('the device has gone with the old password');
 await ann.goto(`${base}/settings`);
 await ann.click('button.line');
 await ann.waitForSelector('.welcome');
-await enter(ann, base, 'login', 'ann', PASSWORD);
+await enter(ann, base, 'login', 'ann', `${PASSWORD} 2`);
 const devicesLeft = (await devices()).length;
 
 process.stdout.write(
