@@ -31,7 +31,11 @@ impl Handle<SweepReactions> for Reactor {
         let mark = all.sweep.mark(cx.key().0);
         for &((_, reaction), Place { id }) in &rows {
             let Some(of) = cx.get::<GivenLatest>(&(reaction, id)) else { continue };
-            let category = if reaction == Reaction::Like { "like" } else { "share" };
+            let category = match reaction {
+                Reaction::Like => "like",
+                Reaction::Share => "share",
+                Reaction::Bookmark => continue,
+            };
             let notice = notice(category, of.author, of.post, mark.user);
             mark_actor(of.author, notice, mark.is_suspended, cx);
         }
