@@ -56,6 +56,9 @@ impl Site {
         let message = json!({ "client_id": post, "body": TEXT, "custom": custom });
         let messages = format!("conversations/{direct}/messages");
         let seq = self.send(ann, &format!("POST {messages}"), message.clone()).await["seq"].take();
+        let edited = json!({ "client_id": comment, "body": TEXT });
+        let edited = self.send(ann, &format!("POST {messages}"), edited).await["seq"].take();
+        self.send(ann, &format!("PATCH {messages}/{edited}"), json!({ "body": "mended" })).await;
         let group = text(&self.send(ann, "POST conversations", group).await["conversation"]);
         self.send(ann, &format!("POST conversations/{group}/messages"), message).await;
 
@@ -152,6 +155,14 @@ impl Site {
         }
     }
 
+    async fn events(&self) -> String {
+        let mut logs = String::new();
+        for shard in 0..4 {
+            logs += self.lake.operate(&format!("GET shards/{shard}/events"), NONE).await.text();
+        }
+        logs
+    }
+
     /// Where the marker is.
     async fn places(&self) -> Vec<String> {
         let (rig, mut found) = (&self.lake.rig, Vec::new());
@@ -222,6 +233,7 @@ async fn a_deleted_text_and_a_deleted_account_are_found_nowhere() {
         site.send(&site.ann, &line, NONE).await;
     }
     site.until_in(&[]).await;
+    assert_eq!(site.events().await.matches("mended").count(), 1);
 
     site.write_texts().await;
     site.write_the_rest().await;
@@ -230,9 +242,5 @@ async fn a_deleted_text_and_a_deleted_account_are_found_nowhere() {
     site.lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
     site.lake.upkeep().await;
     site.until_in(&[]).await;
-    let mut logs = String::new();
-    for shard in 0..4 {
-        logs += site.lake.operate(&format!("GET shards/{shard}/events"), NONE).await.text();
-    }
-    assert_eq!(logs.matches("lasting").count(), 2, "{logs}");
+    assert_eq!(site.events().await.matches("lasting").count(), 2);
 }

@@ -1,6 +1,6 @@
 //! Sweep: one pass that erases some accounts, or some texts. It sends one request at a time, and a repeat changes nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::accounts::api::UserId;
@@ -13,7 +13,7 @@ use cluster::events::{EraseEvents, ReadEvents};
 use cluster::operator::{DeadLetterView, Discard, ListDeadLetters};
 use cluster::slots::ShardId;
 use entity::kind::APPLICATION_TAGS;
-use entity::{Id, Problem, ProblemClass};
+use entity::{Id, Problem, ProblemClass, Time};
 use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
 use serde_json::Value;
@@ -37,10 +37,13 @@ const FORGET_TIMEOUT: Duration = Duration::from_secs(5);
 
 const NODE_SILENT: ProblemClass = ProblemClass { status: 503, code: "unavailable" };
 
+/// Texts, each with the time before which its copies go.
+pub(crate) type DeletedTexts = BTreeMap<TextSource, Time>;
+
 pub(crate) struct Sweep<'a> {
     client: &'a Client,
     accounts: Erasure,
-    texts: BTreeSet<TextSource>,
+    texts: DeletedTexts,
     /// The authors and excerpts in the erased events. A notification says no more about the text that it quotes.
     excerpts: BTreeSet<(UserId, String)>,
 }
@@ -49,10 +52,10 @@ impl<'a> Sweep<'a> {
     pub(crate) fn of_accounts(client: &'a Client, users: Vec<UserId>) -> Self {
         let erased = own_events(client).filter(|it| !REMOVALS.iter().any(|end| it.ends_with(end)));
         let accounts = Erasure { users, events: erased.map(str::to_owned).collect() };
-        Self { client, accounts, texts: BTreeSet::new(), excerpts: BTreeSet::new() }
+        Self { client, accounts, texts: BTreeMap::new(), excerpts: BTreeSet::new() }
     }
 
-    pub(crate) fn of_texts(client: &'a Client, texts: BTreeSet<TextSource>) -> Self {
+    pub(crate) fn of_texts(client: &'a Client, texts: DeletedTexts) -> Self {
         Self { texts, ..Self::of_accounts(client, Vec::new()) }
     }
 
@@ -75,17 +78,20 @@ impl<'a> Sweep<'a> {
         self.forget_calls().await
     }
 
-    /// Whether an event is erased, given its name and its JSON.
-    fn covers(&self, event: &str, json: &str) -> bool {
+    /// Whether an event is erased, given its name, its JSON and its time.
+    fn covers(&self, event: &str, json: &str, at: Time) -> bool {
         if self.texts.is_empty() {
             return self.accounts.covers(event, json);
         }
-        self.covers_text(event, &sources_of(json))
+        self.covers_text(event, &sources_of(json), at)
     }
 
-    fn covers_text(&self, event: &str, sources: &[TextSource]) -> bool {
-        sources.iter().any(|it| self.texts.contains(it))
-            && self.accounts.events.iter().any(|it| it == event)
+    fn covers_text(&self, event: &str, sources: &[TextSource], at: Time) -> bool {
+        self.is_deleted(sources, at) && self.accounts.events.iter().any(|it| it == event)
+    }
+
+    fn is_deleted(&self, sources: &[TextSource], copied_at: Time) -> bool {
+        sources.iter().filter_map(|it| self.texts.get(it)).any(|before| copied_at < *before)
     }
 
     async fn erase_events(&mut self, shard: ShardId) -> Result<(), Problem> {
@@ -93,7 +99,7 @@ impl<'a> Sweep<'a> {
         loop {
             let page = reply(ask(client, &shard, &ReadEvents { after }).await)?;
             let mut found = page.events;
-            found.retain(|it| self.covers(&it.name, &it.body));
+            found.retain(|it| self.covers(&it.name, &it.body, it.at));
             if !found.is_empty() {
                 if !self.texts.is_empty() {
                     self.excerpts.extend(found.iter().filter_map(|it| excerpt_of(&it.body)));
@@ -116,7 +122,7 @@ impl<'a> Sweep<'a> {
             let page = reply(ask(client, &shard, &ListDeadLetters { after }).await)?;
             for letter in page.letters {
                 let is_erased = has_text_of(&letter, &self.accounts.users)
-                    || sources_of(&letter.body).iter().any(|it| self.texts.contains(it))
+                    || self.is_deleted(&sources_of(&letter.body), letter.at)
                     || excerpt_of(&letter.body).is_some_and(|it| self.excerpts.contains(&it));
                 if is_erased && !is_for_application(client, &letter) {
                     // It is refused only if it is gone already.
@@ -141,7 +147,7 @@ impl<'a> Sweep<'a> {
             }
             // Deleted texts may be too many for a command.
             let page = reply(ask(client, &webhook, &ListPayloadSources { from }).await)?;
-            let found = page.items.iter().filter(|it| self.covers_text(&it.event, &it.sources));
+            let found = page.items.iter().filter(|it| self.covers_text(&it.event, &it.sources, it.delivery.time()));
             let deliveries: Vec<_> = found.map(|it| it.delivery).collect();
             if !deliveries.is_empty() {
                 reply(call(client, &webhook, &RemovePayloads { deliveries }).await)?;
@@ -161,7 +167,7 @@ impl<'a> Sweep<'a> {
                 let job = listed.job;
                 let whole =
                     ask(client, partition, &ReadJob { job }).await.map_err(|it| it.problem())?;
-                if whole.is_ok_and(|it| self.covers_job(it.payload)) {
+                if whole.is_ok_and(|it| self.covers_job(it.payload, job.0.time())) {
                     let cancel = CancelJob { job };
                     call(client, partition, &cancel).await.map_err(|it| it.problem())?.ok();
                 }
@@ -173,12 +179,12 @@ impl<'a> Sweep<'a> {
         }
     }
 
-    fn covers_job(&self, mut payload: String) -> bool {
+    fn covers_job(&self, mut payload: String, at: Time) -> bool {
         // The call of a function has its event or a reference to it, and the event's name in either case.
         if let Ok(job) = serde_json::from_str::<Value>(&payload)
             && let Some(cause) = job["cause"].as_str()
         {
-            return self.covers(cause, &payload);
+            return self.covers(cause, &payload, at);
         }
         let sealer = &self.client.node().registry().settings.sealer;
         sealer.open_field(Delivery::PURPOSE.as_bytes(), &mut payload);
@@ -195,7 +201,7 @@ impl<'a> Sweep<'a> {
     /// The calls are in the memory of the nodes, so one that is down has none. Those of release 4 lack the service.
     async fn forget_calls(&self) -> Result<(), Problem> {
         let (node, accounts) = (self.client.node(), self.accounts.users.iter().copied());
-        let all: Vec<_> = accounts.map(TextSource::Account).chain(self.texts.clone()).collect();
+        let all: Vec<_> = accounts.map(TextSource::Account).chain(self.texts.keys().copied()).collect();
         for some in all.chunks(SOURCES_PER_REQUEST_MAX) {
             let json = Bytes::from(serde_json::to_vec(some).expect("it is plain data"));
             let answers = node.rpc().ask_all(FORGET_CALLS, |_| json.clone(), FORGET_TIMEOUT).await;

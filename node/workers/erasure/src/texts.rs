@@ -1,21 +1,22 @@
-//! Deleted posts, messages and conversations: the leader of the first shard finds their events, and sweeps for all of them.
+//! Deleted posts, messages and conversations, and edited messages: the leader of the first shard finds them, and sweeps.
 //!
 //! It stores no position. A new leader reads the logs from their beginning, and repeats what was done.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base::erasure::{TextSource, deleted_by};
 use base::released::RELEASE_5;
-use cluster::events::{ListConsumers, ReadEvents};
+use cluster::events::{EventView, EventsKeptHours, ListConsumers, ReadEvents};
 use cluster::slots::ShardId;
-use entity::{Offset, Problem};
+use entity::{Id, Offset, Problem, Time};
 use runtime::calls::{ask, reply};
 use runtime::client::Client;
 use runtime::led;
+use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::sweep::{Sweep, own_events};
+use crate::sweep::{DeletedTexts, Sweep, own_events};
 
 /// Poll interval for deletions.
 const PERIOD: Duration = Duration::from_secs(3);
@@ -32,12 +33,24 @@ const SOURCES_MAX: usize = 100_000;
 /// A pause lasts this many times as long as the work before it: a busy site has deletions all the time.
 const PAUSE_FACTOR: u32 = 9;
 
-/// The last event of each shard that was looked at.
-type Positions = BTreeMap<ShardId, Offset>;
+/// The event of a message that is sent or edited.
+const MESSAGE_WRITTEN: &str = "chat.written";
+
+/// The progress through the event logs.
+struct Finder<'a> {
+    client: &'a Client,
+    /// The last event of each shard that was looked at.
+    positions: BTreeMap<ShardId, Offset>,
+    /// The newest message of each conversation, and its time. An event up to that position is an edit.
+    newest: BTreeMap<Id, (u64, Time)>,
+    found: DeletedTexts,
+    unfinished: Option<Sweep<'a>>,
+}
 
 /// Runs until the node ends.
 pub(crate) async fn erase(client: Client) {
-    let (mut positions, mut unfinished) = (Positions::new(), None);
+    let (positions, newest, found, unfinished) = Default::default();
+    let mut finder = Finder { client: &client, positions, newest, found, unfinished };
     let context = client.router().peers().context();
     loop {
         context.tick(PERIOD).await;
@@ -46,7 +59,7 @@ pub(crate) async fn erase(client: Client) {
             continue;
         }
         let began = Instant::now();
-        match Box::pin(step(&client, &mut positions, &mut unfinished)).await {
+        match Box::pin(finder.step()).await {
             Ok(()) => context.sleep(began.elapsed() * PAUSE_FACTOR).await,
             Err(problem) => {
                 tracing::info!(error = problem.detail, "erasing deleted texts will be retried");
@@ -55,53 +68,64 @@ pub(crate) async fn erase(client: Client) {
     }
 }
 
-async fn step<'a>(
-    client: &'a Client,
-    positions: &mut Positions,
-    unfinished: &mut Option<Sweep<'a>>,
-) -> Result<(), Problem> {
-    if unfinished.is_none() {
-        let (mut reached, mut found) = (positions.clone(), BTreeSet::new());
-        for shard in (0..client.router().roster().cluster.shards).map(ShardId) {
-            find_deleted(client, shard, reached.entry(shard).or_insert(Offset(0)), &mut found)
-                .await?;
-        }
-        *positions = reached;
-        *unfinished = (!found.is_empty()).then(|| Sweep::of_texts(client, found));
-    }
-    if let Some(sweep) = unfinished {
-        sweep.run().await?;
-    }
-    *unfinished = None;
-    Ok(())
-}
-
-/// Reads a log from a position up to the first event that has to wait.
-async fn find_deleted(
-    client: &Client,
-    shard: ShardId,
-    position: &mut Offset,
-    found: &mut BTreeSet<TextSource>,
-) -> Result<(), Problem> {
-    let (log, now) = (reply(ask(client, &shard, &ListConsumers {}).await)?, client.now());
-    let handled = log.consumers.iter().map(|it| it.position).min().unwrap_or(log.last);
-    while *position < log.last && found.len() < SOURCES_MAX {
-        let page = reply(ask(client, &shard, &ReadEvents { after: Some(*position) }).await)?;
-        for event in page.events {
-            let deleted = deleted_by(&event.name, &event.body);
-            if let Some(source) = deleted.filter(|_| own_events(client).any(|it| it == event.name))
-            {
-                let delay = if event.offset <= handled { DELAY_MIN } else { DELAY_MAX };
-                if now.since(event.at) < delay {
-                    return Ok(());
-                }
-                found.insert(source);
+impl Finder<'_> {
+    async fn step(&mut self) -> Result<(), Problem> {
+        let client = self.client;
+        if self.unfinished.is_none() {
+            let shard_count = client.router().roster().cluster.shards;
+            for shard in 0..shard_count {
+                self.read(ShardId(shard)).await?;
             }
-            *position = event.offset;
+            let hours = client.node().registry().settings.get::<EventsKeptHours>();
+            let (now, found) = (client.now(), std::mem::take(&mut self.found));
+            self.newest.retain(|_, (_, at)| now.since(*at) <= Duration::from_hours(hours));
+            self.unfinished = (!found.is_empty()).then(|| Sweep::of_texts(client, found));
         }
-        if page.next.is_none() {
-            break;
+        if let Some(sweep) = &mut self.unfinished {
+            sweep.run().await?;
         }
+        self.unfinished = None;
+        Ok(())
     }
-    Ok(())
+
+    /// Reads a log up to the first deletion that has to wait.
+    async fn read(&mut self, shard: ShardId) -> Result<(), Problem> {
+        let client = self.client;
+        let (log, now) = (reply(ask(client, &shard, &ListConsumers {}).await)?, client.now());
+        let handled = log.consumers.iter().map(|it| it.position).min().unwrap_or(log.last);
+        let position = |it: &Self| it.positions.get(&shard).copied().unwrap_or(Offset(0));
+        while position(self) < log.last && self.found.len() < SOURCES_MAX {
+            let read = ReadEvents { after: Some(position(self)) };
+            let page = reply(ask(client, &shard, &read).await)?;
+            for event in page.events {
+                if let Some((source, before)) = self.deleted_by(&event) {
+                    let delay = if event.offset <= handled { DELAY_MIN } else { DELAY_MAX };
+                    if now.since(event.at) < delay {
+                        return Ok(());
+                    }
+                    let known = self.found.entry(source).or_insert(before);
+                    *known = before.max(*known);
+                }
+                self.positions.insert(shard, event.offset);
+            }
+            if page.next.is_none() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// The text that an event deletes, and up to when. Posts show their earlier versions, so only the edit of a message does.
+    fn deleted_by(&mut self, event: &EventView) -> Option<(TextSource, Time)> {
+        if event.name != MESSAGE_WRITTEN {
+            let source = deleted_by(&event.name, &event.body)?;
+            return own_events(self.client).any(|it| it == event.name).then_some((source, Time::MAX));
+        }
+        let fields: Value = serde_json::from_str(&event.body).ok()?;
+        let (conversation, seq) = (fields["conversation"].as_str()?.parse().ok()?, fields["seq"].as_u64()?);
+        let (newest, at) = self.newest.entry(conversation).or_insert((0, event.at));
+        let is_edit = seq <= *newest;
+        (*newest, *at) = (seq.max(*newest), event.at.max(*at));
+        is_edit.then_some((TextSource::Message(conversation, seq), event.at))
+    }
 }
