@@ -4,7 +4,7 @@
 
 use rig::{User, ask};
 use serde_json::{Value, json};
-use testkit::{TIMEOUT, curl_signed, matching, until_within};
+use testkit::{curl_signed, matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -52,7 +52,7 @@ impl Site {
 
         let direct = self.send(ann, &format!("PUT me/conversations/{}", ben.id), NONE).await;
         let direct = text(&direct["conversation"]);
-        let group = json!({ "kind": "group", "name": TEXT, "topic": TEXT, "invited": [ben.id] });
+        let group = json!({ "kind": "group", "name": TEXT, "custom": custom, "invited": [ben.id] });
         let message = json!({ "client_id": post, "body": TEXT, "custom": custom });
         let messages = format!("conversations/{direct}/messages");
         let seq = self.send(ann, &format!("POST {messages}"), message.clone()).await["seq"].take();
@@ -148,7 +148,7 @@ impl Site {
             let count = stream.read_buf(&mut bytes).await.expect("it answers");
             let said = String::from_utf8_lossy(&bytes);
             assert!(count > 0, "{said}");
-            let has_all = commands.iter().all(|it| said.contains(&format!("\"id\":{},", it["id"])));
+            let has_all = commands.iter().all(|it| said.contains(&format!("\"id\":{}", it["id"])));
             if has_all && said.ends_with("\n\r\n") {
                 return said.into_owned();
             }
@@ -163,10 +163,11 @@ impl Site {
         logs
     }
 
-    /// Where the marker is.
-    async fn places(&self) -> Vec<String> {
+    /// Where the marker is. With endings, only such paths are read.
+    async fn places(&self, endings: &[&str]) -> Vec<String> {
         let (rig, mut found) = (&self.lake.rig, Vec::new());
-        for path in self.paths().await {
+        let is_read = |path: &String| endings.is_empty() || endings.iter().any(|it| path.ends_with(it));
+        for path in self.paths().await.into_iter().filter(is_read) {
             let is_operators =
                 path.starts_with("/v2/operator/") || path.starts_with("/v2/moderation/");
             let tokens = if is_operators {
@@ -191,14 +192,16 @@ impl Site {
         found
     }
 
-    /// Waits until the marker is in a place with each of these endings, or nowhere if there are none.
+    /// Waits until the marker is in a place with each of these endings.
     async fn until_in(&self, endings: &[&str]) {
-        let fits = |found: &Vec<String>| {
-            found.is_empty() == endings.is_empty()
-                && endings.iter().all(|end| found.iter().any(|it| it.ends_with(end)))
-        };
-        let what = format!("the marker is in {endings:?}");
-        until_within(3 * TIMEOUT, &what, async || matching(self.places().await, fits)).await;
+        let fits = |found: &Vec<String>| endings.iter().all(|end| found.iter().any(|it| it.ends_with(end)));
+        until("the marker has spread", async || matching(self.places(endings).await, fits)).await;
+    }
+
+    async fn until_nowhere(&self) {
+        // The logs come last, and reading all routes takes seconds.
+        until("the events are erased", async || !self.events().await.contains(MARKER)).await;
+        until("the marker is gone", async || matching(self.places(&[]).await, Vec::is_empty)).await;
     }
 }
 
@@ -232,7 +235,7 @@ async fn a_deleted_text_and_a_deleted_account_are_found_nowhere() {
     for line in deletions {
         site.send(&site.ann, &line, NONE).await;
     }
-    site.until_in(&[]).await;
+    site.until_nowhere().await;
     assert_eq!(site.events().await.matches("mended").count(), 1);
 
     site.write_texts().await;
@@ -241,6 +244,6 @@ async fn a_deleted_text_and_a_deleted_account_are_found_nowhere() {
     site.send(&site.ann, "POST me/deletion", json!({ "password": "correct horse" })).await;
     site.lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
     site.lake.upkeep().await;
-    site.until_in(&[]).await;
+    site.until_nowhere().await;
     assert_eq!(site.events().await.matches("lasting").count(), 2);
 }
