@@ -15,7 +15,7 @@ use runtime::client::Client;
 
 use crate::archive::Archive;
 use crate::moment::{Moment, Progress};
-use crate::problems::{TARGET_FAILED, retry, unavailable};
+use crate::problems::{DAMAGED, TARGET_FAILED, retry, unavailable};
 
 /// The tables of the keyring that have a row for each key, by its id.
 const KEY_TABLES: [u8; 2] = [1, 3];
@@ -37,10 +37,11 @@ type Existing = BTreeMap<Deletable, String>;
 pub(crate) struct LaterDeletions(Existing);
 
 impl LaterDeletions {
-    /// Compares a moment with the newest one that can be read.
+    /// Compares a moment with the newest one that can be read. If they `are_repeated`, only damage excuses a later backup.
     pub(crate) async fn find(
         archive: &Archive,
         moment: &Moment,
+        are_repeated: bool,
         report: &dyn Fn(&str),
     ) -> Result<Self, Problem> {
         let chains = archive.chains().await?;
@@ -53,6 +54,12 @@ impl LaterDeletions {
                     return Ok(Self(deleted));
                 }
                 Err(problem) if problem.class == TARGET_FAILED => return Err(problem),
+                Err(problem) if are_repeated && problem.class != DAMAGED => {
+                    return Err(problem.class.because(format!(
+                        "{} That backup tells which accounts and keys were deleted later. With --undo-deletions it is not needed, and they come back.",
+                        problem.detail
+                    )));
+                }
                 Err(problem) => tracing::warn!(
                     %end,
                     error = problem.detail,

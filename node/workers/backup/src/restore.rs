@@ -80,7 +80,9 @@ impl RestoreRequest {
     pub fn fits(&self, stamp: &Stamp) -> bool {
         let begun = stamp.founding.as_ref().and_then(|it| it.restore.as_ref());
         stamp.number.is_none()
-            || begun.is_some_and(|it| (&it.target, it.until) == (&self.target, self.until))
+            || begun.is_some_and(|it| {
+                (&it.target, it.until, it.undoes_deletions) == (&self.target, self.until, self.undoes_deletions)
+            })
     }
 }
 
@@ -393,7 +395,8 @@ impl<'a> Restorer<'a> {
                     from.0, to.0
                 ))
             })?;
-            let deletions = LaterDeletions::find(archive, &moment, self.report).await?;
+            let are_repeated = self.request.is_some_and(|it| !it.undoes_deletions);
+            let deletions = LaterDeletions::find(archive, &moment, are_repeated, self.report).await?;
             Ok(Verified { moment, extras, cut, blobs, deletions })
         };
         self.verified.get_or_try_init(verify).await
