@@ -166,7 +166,8 @@ impl Site {
     /// Where the marker is. With endings, only such paths are read.
     async fn places(&self, endings: &[&str]) -> Vec<String> {
         let (rig, mut found) = (&self.lake.rig, Vec::new());
-        let is_read = |path: &String| endings.is_empty() || endings.iter().any(|it| path.ends_with(it));
+        let is_read =
+            |path: &String| endings.is_empty() || endings.iter().any(|it| path.ends_with(it));
         for path in self.paths().await.into_iter().filter(is_read) {
             let is_operators =
                 path.starts_with("/v2/operator/") || path.starts_with("/v2/moderation/");
@@ -194,7 +195,9 @@ impl Site {
 
     /// Waits until the marker is in a place with each of these endings.
     async fn until_in(&self, endings: &[&str]) {
-        let fits = |found: &Vec<String>| endings.iter().all(|end| found.iter().any(|it| it.ends_with(end)));
+        let fits = |found: &Vec<String>| {
+            endings.iter().all(|end| found.iter().any(|it| it.ends_with(end)))
+        };
         until("the marker has spread", async || matching(self.places(endings).await, fits)).await;
     }
 

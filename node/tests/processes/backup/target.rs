@@ -128,7 +128,8 @@ fn recipients_are_added_and_replaced_and_only_the_identity_restores() {
     assert!(made["last"]["damaged"] == 0 && made["warnings"][0].is_null(), "{made}");
     let is_plain = |file: &_| !fs::read(file).unwrap().starts_with(b"age-encryption.org/v1\n");
     let plain: Vec<_> = files(&target).into_iter().filter(is_plain).collect();
-    assert_eq!(plain, [files(&target.join("backups")).remove(0), target.join("cluster-id")]);
+    let manifest = files(&target.join("backups")).remove(0);
+    assert_eq!(plain, [manifest, target.join("cluster-id"), target.join("ends")]);
 
     lose(&mut machines, "a", "");
     let refused = [

@@ -81,7 +81,8 @@ impl RestoreRequest {
         let begun = stamp.founding.as_ref().and_then(|it| it.restore.as_ref());
         stamp.number.is_none()
             || begun.is_some_and(|it| {
-                (&it.target, it.until, it.undoes_deletions) == (&self.target, self.until, self.undoes_deletions)
+                (&it.target, it.until, it.undoes_deletions)
+                    == (&self.target, self.until, self.undoes_deletions)
             })
     }
 }
@@ -396,7 +397,8 @@ impl<'a> Restorer<'a> {
                 ))
             })?;
             let are_repeated = self.request.is_some_and(|it| !it.undoes_deletions);
-            let deletions = LaterDeletions::find(archive, &moment, are_repeated, self.report).await?;
+            let deletions =
+                LaterDeletions::find(archive, &moment, are_repeated, self.report).await?;
             Ok(Verified { moment, extras, cut, blobs, deletions })
         };
         self.verified.get_or_try_init(verify).await

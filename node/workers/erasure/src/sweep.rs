@@ -147,7 +147,10 @@ impl<'a> Sweep<'a> {
             }
             // Deleted texts may be too many for a command.
             let page = reply(ask(client, &webhook, &ListPayloadSources { from }).await)?;
-            let found = page.items.iter().filter(|it| self.covers_text(&it.event, &it.sources, it.delivery.time()));
+            let found = page
+                .items
+                .iter()
+                .filter(|it| self.covers_text(&it.event, &it.sources, it.delivery.time()));
             let deliveries: Vec<_> = found.map(|it| it.delivery).collect();
             if !deliveries.is_empty() {
                 reply(call(client, &webhook, &RemovePayloads { deliveries }).await)?;
@@ -201,7 +204,8 @@ impl<'a> Sweep<'a> {
     /// The calls are in the memory of the nodes, so one that is down has none. Those of release 4 lack the service.
     async fn forget_calls(&self) -> Result<(), Problem> {
         let (node, accounts) = (self.client.node(), self.accounts.users.iter().copied());
-        let all: Vec<_> = accounts.map(TextSource::Account).chain(self.texts.keys().copied()).collect();
+        let all: Vec<_> =
+            accounts.map(TextSource::Account).chain(self.texts.keys().copied()).collect();
         for some in all.chunks(SOURCES_PER_REQUEST_MAX) {
             let json = Bytes::from(serde_json::to_vec(some).expect("it is plain data"));
             let answers = node.rpc().ask_all(FORGET_CALLS, |_| json.clone(), FORGET_TIMEOUT).await;

@@ -119,10 +119,13 @@ impl Finder<'_> {
     fn deleted_by(&mut self, event: &EventView) -> Option<(TextSource, Time)> {
         if event.name != MESSAGE_WRITTEN {
             let source = deleted_by(&event.name, &event.body)?;
-            return own_events(self.client).any(|it| it == event.name).then_some((source, Time::MAX));
+            return own_events(self.client)
+                .any(|it| it == event.name)
+                .then_some((source, Time::MAX));
         }
         let fields: Value = serde_json::from_str(&event.body).ok()?;
-        let (conversation, seq) = (fields["conversation"].as_str()?.parse().ok()?, fields["seq"].as_u64()?);
+        let (conversation, seq) =
+            (fields["conversation"].as_str()?.parse().ok()?, fields["seq"].as_u64()?);
         let (newest, at) = self.newest.entry(conversation).or_insert((0, event.at));
         let is_edit = seq <= *newest;
         (*newest, *at) = (seq.max(*newest), event.at.max(*at));
