@@ -189,7 +189,7 @@ async fn a_key_is_not_the_operator_outside_its_scopes() {
     let rule = json!({ "limit": 1, "window_seconds": 3_600, "by": [] });
     assert_eq!(outcome(&send(&rig, &key.secret, "PUT limits/everything", rule).await), "ok");
     until("the rule holds", async || {
-        send(&rig, &rig.operator, "GET whoami", NONE).await.status == 429
+        send(&rig, &rig.operator, "GET scopes", NONE).await.status == 429
     })
     .await;
     key.revoke(&rig).await;
