@@ -164,7 +164,8 @@ const Buttons = ({ person: { user, handle }, onChange }: Props) => {
     <>
       {isOpen && <FollowButton user={user} handle={handle} onChange={onChange} />}
       {isOpen && <MessageButton user={user} />}
-      {isOpen && <BellButton user={user} handle={handle} />}
+      {/* Only public posts are announced. */}
+      {isOpen && !person.is_locked && <BellButton user={user} handle={handle} />}
       <PersonMenu user={user} handle={handle} onChange={onChange} />
     </>
   );
