@@ -97,7 +97,8 @@ impl Gateway {
         names.retain(|it| it.name != it.route);
         self.limiter.set_aliases(names);
         // They cannot be refused: a rule may be for an upstream that this node has not heard of yet.
-        for rule in self.limiter.0.settings.iter().filter(|it| it.mode != Mode::Off) {
+        let (settings, defaults) = (&self.limiter.0.settings, defaults());
+        for rule in settings.iter().filter(|it| it.mode != Mode::Off && !defaults.contains(it)) {
             if let Err(why) = self.check_routes(rule) {
                 tracing::warn!(rule = %rule.name, why, "a rate limit of the settings counts no route");
             }
