@@ -152,18 +152,19 @@ impl Installation {
     /// A file cannot be written.
     pub fn commit(&mut self, answers: &Answers) -> Result<(), SetupError> {
         let staging = self.data.join(STAGING);
-        let founded = staging.join("data");
-        for entry in fs::read_dir(&founded).map_err(at(&founded))? {
-            let name = entry?.file_name();
-            fs::rename(founded.join(&name), self.data.join(&name)).map_err(at(&self.data))?;
-            self.created.push(self.data.join(name));
-        }
+        // The secret comes first: if this process is killed, no data is left without it.
         self.created.extend(
             [self.secret_file.clone(), self.file.with_file_name(S3_SECRET)]
                 .into_iter()
                 .filter(|it| !it.exists()),
         );
         self.write(&self.secret_file, &self.secret)?;
+        let founded = staging.join("data");
+        for entry in fs::read_dir(&founded).map_err(at(&founded))? {
+            let name = entry?.file_name();
+            fs::rename(founded.join(&name), self.data.join(&name)).map_err(at(&self.data))?;
+            self.created.push(self.data.join(name));
+        }
         self.write_settings(answers.settings.clone(), answers, &self.file)?;
         self.created.clear();
         fs::remove_dir_all(&staging).map_err(at(&staging))?;
