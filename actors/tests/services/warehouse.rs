@@ -31,7 +31,9 @@ fn a_deletion_is_noted_once_also_while_the_warehouse_is_off() {
     let (mut world, only) = (World::new(0), &WarehouseId::ONLY);
     let open = Open { handle: "ann".parse().unwrap(), password_hash: PasswordHash::NONE };
     world.call(&user(1), &open).unwrap();
+    world.settle();
     world.call(&user(1), &ForceClose {}).unwrap();
+    world.settle();
     assert_eq!(world.ask(only, &ListErased { from: 0 }).unwrap().users, [user(1)]);
     world.call(only, &NoteErased { users: vec![user(1), user(2)] }).unwrap();
     assert_eq!(world.ask(only, &ListErased { from: 0 }).unwrap().users, [user(1), user(2)]);
