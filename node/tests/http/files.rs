@@ -71,8 +71,10 @@ pub(crate) async fn processed(rig: &Rig, user: &User, name: &str, bytes: &[u8]) 
 pub(crate) async fn make_public(rig: &Rig, user: &User, file: &Value) {
     let post = json!({ "body": "", "attachments": [{ "files": [file] }] }).to_string();
     assert_eq!(rig.send(ask("POST /v1/posts").token(&user.token).json(post)).await.status, 201);
-    let line = format!("GET /media/{}/{}/original", user.id, file.as_str().expect("an id"));
-    until("it is public", async || fetch(rig, &line, &[]).await.status != 404).await;
+    // No test looks at the cache of this size. A video lacks it, but is known.
+    let line = format!("GET /media/{}/{}/avatar", user.id, file.as_str().expect("an id"));
+    let is_known = |it: Served| !String::from_utf8_lossy(&it.body).contains("file_unknown");
+    until("it is public", async || is_known(fetch(rig, &line, &[]).await)).await;
 }
 
 /// Fetches an address with the token of a user.

@@ -165,7 +165,6 @@ fn lists(user: UserId) -> Vec<List> {
         list(&DispatcherId(user), &ListTargets {}),
         list(&DispatcherId(user), &ListDeliveries {}),
         list(&subscriber, &ListAuthors {}),
-        list(&subscriber, &ListTopics {}),
     ]
 }
 
@@ -223,11 +222,18 @@ async fn a_deleted_account_leaves_nothing_behind() {
     for list in &lists {
         counts(&rig, list, 1).await;
     }
+    let topics = list(&SubscriberId(user), &ListTopics {});
+    let all = "/v1/operator/notifications/topics/all/broadcasts";
+    counts(&rig, &topics, 2).await;
+    becomes(&rig, &operator, all, ("/users", json!(2))).await;
     let password = json!({ "password": "correct horse" });
     done(&rig, &ann, "POST /v1/me/deletion", &password).await;
     for list in &lists {
         counts(&rig, list, 0).await;
     }
+    // A subscriber without rows lists the topic `all`.
+    counts(&rig, &topics, 1).await;
+    becomes(&rig, &operator, all, ("/users", json!(1))).await;
 
     becomes(&rig, &operator, dead, ("/jobs", json!([]))).await;
     becomes(&rig, &bob, &reactions, ("/likes", json!(0))).await;
