@@ -204,7 +204,10 @@ fn notifications_of_a_suspended_account_come_back_as_they_were() {
         set(world, follower, if follower == 3 { Active } else { Suspended });
     }
     let group = &get(world, "/v1/me/notifications")["items"][0];
-    assert_eq!(group["actors"], json!([{ "user": user(3), "handle": "user_3" }]));
+    assert_eq!(
+        group["actors"],
+        json!([{ "user": user(3), "handle": "user_3", "display_name": null }])
+    );
     assert_eq!(group["others"], 0);
     for follower in 4..8 {
         set(world, follower, Active);

@@ -102,7 +102,8 @@ async fn any_service_notifies_users() {
 
     let page = unread(&rig, &ann, 2).await;
     let (follower, poll) = (&page["items"][0], &page["items"][1]);
-    assert_eq!(follower["actors"], json!([{ "user": ben.id, "handle": "ben" }]), "{page}");
+    let named = json!([{ "user": ben.id, "handle": "ben", "display_name": null }]);
+    assert_eq!(follower["actors"], named, "{page}");
     assert_eq!((&follower["link"], &follower["is_seen"]), (&json!("/u/ben"), &json!(false)));
     assert_eq!((&poll["category"], &poll["excerpt"]), (&json!("poll_closed"), &json!("Tea?")));
     assert_eq!(poll["link"], "/polls/7");
