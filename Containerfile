@@ -1,13 +1,13 @@
 # A node of a cluster. "Containers" in docs/operate.md says how it is started.
 
-FROM docker.io/library/node:22-bookworm-slim AS web
+FROM docker.io/library/node:26-bookworm-slim AS web
 WORKDIR /roost
 COPY LICENSE .
 COPY node/sdk node/sdk
 COPY node/web node/web
 RUN npm --prefix node/web ci --ignore-scripts && npm --prefix node/web run build && npm pack ./node/sdk
 
-FROM docker.io/library/rust:1.95-slim-bookworm AS build
+FROM docker.io/library/rust:1.100-slim-bookworm AS build
 WORKDIR /roost
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends clang libavcodec-dev libavfilter-dev libavformat-dev pkg-config

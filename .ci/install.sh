@@ -2,11 +2,11 @@
 # Part of ./dev: installs what builds and tests need. Only Debian's packages need root; the rest goes into target/tools.
 # An installation that fails ends the script with its cause, and the next call repeats only that one.
 
-readonly nextest_version=0.9.143 npm_version=12.2.3
+readonly nextest_version=0.9.143 npm_version=12.2.3 node_version_min=26
 readonly tools=$target/tools
 
-# Debian's packages for building. Its npm only installs the pinned one. curl is for the examples of the manual.
-readonly build_packages=(build-essential ca-certificates clang curl libavcodec-dev libavfilter-dev libavformat-dev npm pkgconf python3-venv)
+# Debian's packages for building. curl is for the examples of the manual.
+readonly build_packages=(build-essential ca-certificates clang curl libavcodec-dev libavfilter-dev libavformat-dev pkgconf python3-venv)
 # Those that checks and tests find by themselves. The others are in .ci/tools.
 readonly test_packages=(ffmpeg iproute2 libfaketime mount procps shellcheck strace)
 
@@ -62,7 +62,7 @@ need_debian() {
     for package; do
         case $(dpkg-query --show --showformat='${db:Status-Status}' "$package" 2>/dev/null) in
         installed*) ;;
-        # The program may come from elsewhere, as npm often does.
+        # The program may come from elsewhere.
         '' | not-installed | config-files) command -v "$package" >/dev/null || missing+=("$package") ;;
         *) missing+=("$package") ;;
         esac
@@ -167,11 +167,12 @@ need_tool() {
     tool=$folder/$path
 }
 
-# Puts the pinned Node.js and npm first in the PATH.
+# Checks Node.js, and puts the pinned npm first in the PATH.
 need_node() {
+    (($(node --print 'parseInt(process.versions.node)' 2>/dev/null || echo 0) >= node_version_min)) ||
+        fail "Node.js $node_version_min or later is missing. Install it with its npm, and put both into the PATH."
     mkdir -p "$tools/bin"
     once "$tools/installer" "$(python3 --version)" pip PyPI python3 -m venv "$tools/installer"
-    need_tool NODE
     once "$tools/npm" $npm_version "npm $npm_version" "npm's registry" npm_in "$tools/npm" install "npm@$npm_version"
     ln -sf "$tools"/npm/node_modules/.bin/np{m,x} "$tools/bin/"
     export PATH=$tools/bin:$PATH NPM_CONFIG_UPDATE_NOTIFIER=false

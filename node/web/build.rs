@@ -72,7 +72,7 @@ fn build_in(out: &Path) {
         let status = Command::new("npm").args(arguments.split(' ')).status();
         assert!(
             status.is_ok_and(|it| it.success()),
-            "`npm {arguments}` failed: the web app needs Node.js 20 or later, and npm's registry"
+            "`npm {arguments}` failed: the web app needs Node.js 26 or later, and npm's registry"
         );
     }
 }

@@ -161,7 +161,7 @@ impl Budget {
             let due = if due > now.0 + 2 * SECOND_MICROS { now.0 } else { due.max(now.0) };
             (due + interval <= now.0 + SECOND_MICROS).then_some(due + interval)
         };
-        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
+        self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
     }
 }
 

@@ -280,7 +280,7 @@ impl Inner {
 
     fn takes_step(&self) -> bool {
         let one_less = |steps: u32| steps.checked_sub(1);
-        self.steps.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_less).is_ok()
+        self.steps.try_update(Ordering::Relaxed, Ordering::Relaxed, one_less).is_ok()
     }
 }
 

@@ -36,6 +36,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Stored, Failure> {
         (area.width, area.height) = (area.width.min(width), area.height.min(height));
     }
     for property in file.item_properties(id)? {
+        #[expect(clippy::wildcard_enum_match_arm, reason = "the library's list is open")]
         match *property {
             // It comes before all turns.
             Property::CleanAperture { width, height, horiz_offset, vert_offset } => {
@@ -49,12 +50,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Stored, Failure> {
             Property::Mirror(is_vertical) => {
                 turns.push_str(if is_vertical { "vflip," } else { "hflip," });
             }
-            Property::HevcConfig(_)
-            | Property::ImageSize { .. }
-            | Property::Color(_)
-            | Property::PixelInfo(_)
-            | Property::AuxiliaryType(_)
-            | Property::Unknown(..) => {}
+            _ => {}
         }
     }
     let profile =

@@ -159,8 +159,10 @@ impl Handler {
                 "a handler cannot wait: send a message or enqueue a job instead",
             ));
         }
-        let receiver = signature.receiver().filter(|it| it.reference.is_some());
-        if receiver.is_none_or(|it| it.mutability.is_some() && !is_command) {
+        let fits = |it: &syn::Receiver| {
+            matches!(it.kind, syn::ReceiverKind::Reference(_, _, mutable) if is_command || mutable.is_none())
+        };
+        if !signature.receiver().is_some_and(fits) {
             return Err(error(
                 &signature.ident,
                 "a command takes `&mut self`, and a query `&self`",

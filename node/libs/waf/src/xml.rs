@@ -24,10 +24,10 @@ pub(crate) fn parse(data: &mut RequestData, text: &str) -> Result<(), Unparsable
             Event::Empty(element) => add_attributes(data, &element)?,
             Event::End(_) => depth = depth.checked_sub(1).ok_or(Unparsable)?,
             Event::Text(it) if depth == 0 => require(it.trim_ascii().is_empty())?,
-            Event::Text(it) => content.push_str(&String::from_utf8_lossy(&it)),
-            Event::CData(it) => content.push_str(&String::from_utf8_lossy(&it)),
+            Event::Text(it) => content.push_str(&it),
+            Event::CData(it) => content.push_str(&it),
             Event::GeneralRef(name) => {
-                let reference = format!("&{};", String::from_utf8_lossy(&name));
+                let reference = format!("&{};", &*name);
                 content.push_str(&unescape(&reference).or(Err(Unparsable))?);
             }
             Event::Comment(_) | Event::Decl(_) | Event::DocType(_) | Event::PI(_) => {}
@@ -43,8 +43,7 @@ fn add_attributes(data: &mut RequestData, element: &BytesStart<'_>) -> Result<()
     for attribute in element.attributes().with_checks(false) {
         let attribute = attribute.or(Err(Unparsable))?;
         if attribute.key.as_namespace_binding().is_none() {
-            let raw = String::from_utf8_lossy(&attribute.value);
-            let value = unescape(&raw).or(Err(Unparsable))?;
+            let value = unescape(&attribute.value).or(Err(Unparsable))?;
             data.args_post.add("xml..@*".into(), value.into_owned());
         }
     }

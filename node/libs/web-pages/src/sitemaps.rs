@@ -46,20 +46,20 @@ fn read_xml(base: Option<&Url>, xml: &str) -> Sitemap {
 
     let mut found = Sitemap::default();
     // The `loc` of an entry has the entry's namespace prefix, unlike that of an image or a video.
-    let (mut loc_name, mut is_index, mut loc) = (Vec::new(), false, String::new());
+    let (mut loc_name, mut is_index, mut loc) = (String::new(), false, String::new());
     while found.pages.len() + found.sitemaps.len() < URLS_MAX {
         match reader.read_event() {
             Ok(Event::Start(tag)) => {
                 loc.clear();
-                if let name @ (b"url" | b"sitemap") = tag.local_name().as_ref() {
+                if let name @ ("url" | "sitemap") = tag.local_name().as_ref() {
                     let prefix = &tag[..tag.name().as_ref().len() - name.len()];
-                    (loc_name, is_index) = ([prefix, b"loc"].concat(), name == b"sitemap");
+                    (loc_name, is_index) = ([prefix, "loc"].concat(), name == "sitemap");
                 }
             }
-            Ok(Event::Text(text)) => loc += &String::from_utf8_lossy(&text),
-            Ok(Event::CData(text)) => loc += &String::from_utf8_lossy(&text),
+            Ok(Event::Text(text)) => loc += &text,
+            Ok(Event::CData(text)) => loc += &text,
             Ok(Event::GeneralRef(name)) => {
-                loc += &decode_html_entities(&format!("&{};", String::from_utf8_lossy(&name)));
+                loc += &decode_html_entities(&format!("&{};", &*name));
             }
             Ok(Event::End(tag)) if tag.name().as_ref() == loc_name && !loc.trim().is_empty() => {
                 let list = if is_index { &mut found.sitemaps } else { &mut found.pages };

@@ -87,11 +87,11 @@ async fn rclone_synchronizes_and_checks() {
 
 #[tokio::test]
 async fn client_libraries_list_copy_and_lock() {
-    let tools = ["ROOST_TEST_NODE", "ROOST_TEST_WEBDAV_JS", "ROOST_TEST_WEBDAV_PYTHON"].map(tool);
-    let [Some(node), Some(modules), Some(python)] = tools else { return };
+    let tools = ["ROOST_TEST_WEBDAV_JS", "ROOST_TEST_WEBDAV_PYTHON"].map(tool);
+    let [Some(modules), Some(python)] = tools else { return };
     let (rig, home) = (rig().await, folder("webdav-libraries"));
     for (handle, program, arguments) in [
-        ("ann", node, vec![script("webdav.mjs"), modules]),
+        ("ann", "node".to_owned(), vec![script("webdav.mjs"), modules]),
         ("ben", python, vec![script("webdav.py")]),
     ] {
         let key = key(&Person::new(&rig, handle).await, json!({ "bucket": ".drive" })).await;

@@ -8,8 +8,6 @@ const { Centrifuge } = await import(`${modules}/centrifuge/build/${isProtobuf ? 
 // Whoever speaks Protobuf gets data as bytes.
 const read = (data) => (isProtobuf ? JSON.parse(new TextDecoder().decode(data)) : data);
 const write = (data) => (isProtobuf ? new TextEncoder().encode(JSON.stringify(data)) : data);
-// Older releases of Node.js have none of their own.
-const websocket = globalThis.WebSocket ?? (await import(`${modules}/ws/wrapper.mjs`)).default;
 const say = (what) => process.stdout.write(`${JSON.stringify(what)}\n`);
 
 // Asked for when the first one has expired.
@@ -21,7 +19,6 @@ const base = transport === 'websocket' ? url.replace('http', 'ws') : url;
 const client = new Centrifuge([{ transport, endpoint: `${base}/connection/${transport}` }], {
   token,
   getToken,
-  websocket,
   emulationEndpoint: `${url}/emulation`,
   minReconnectDelay: 50,
   maxReconnectDelay: 500,

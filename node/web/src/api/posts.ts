@@ -5,6 +5,6 @@ import type { Channels, Routes, Schemas } from 'roost-sdk';
 export type Visibility = Schemas['Visibility'];
 export type Attachment = Schemas['Attachment'];
 export type NewAttachment = Schemas['NewAttachment'];
-export type Poll = Schemas['ShownPoll'];
+export type Poll = Routes['GET /v2/polls/{poll}']['reply'];
 export type PollNews = Channels['poll'];
 export type NewPoll = Routes['POST /v2/polls']['body'];

@@ -4,7 +4,7 @@ import { isPassing } from 'roost-sdk';
 import { me } from '../state';
 
 /** What this browser is registered as, and for whom. It ends with its session, whose expiry is `until`. */
-export type Registered = { user: string; target: string; endpoint: string; until?: string };
+export type Registered = { user: string; target: string; endpoint: string; until?: string | undefined };
 
 const NAME = 'push';
 const AGAIN_AFTER = 30_000;

@@ -156,7 +156,7 @@ const OwnButtons = () => (
   </>
 );
 
-const Buttons = ({ person: { user, handle }, onChange }: Props) => {
+const Buttons = ({ person: { user, handle, is_locked }, onChange }: Props) => {
   const relation = relationOf(user).value;
   if (!me.value) return <FollowButton user={user} handle={handle} />;
   const isOpen = !relation?.is_blocked && !relation?.is_blocking;
@@ -165,7 +165,7 @@ const Buttons = ({ person: { user, handle }, onChange }: Props) => {
       {isOpen && <FollowButton user={user} handle={handle} onChange={onChange} />}
       {isOpen && <MessageButton user={user} />}
       {/* Only public posts are announced. */}
-      {isOpen && !person.is_locked && <BellButton user={user} handle={handle} />}
+      {isOpen && !is_locked && <BellButton user={user} handle={handle} />}
       <PersonMenu user={user} handle={handle} onChange={onChange} />
     </>
   );

@@ -41,7 +41,7 @@ impl Lease {
     pub(crate) fn grow(&mut self, bytes: u64) -> bool {
         let grown = |taken: u64| Some(taken + bytes).filter(|it| *it <= self.budget.bytes_max);
         let (order, budget) = (Ordering::Relaxed, &self.budget);
-        let is_taken = budget.taken.fetch_update(order, order, grown).is_ok();
+        let is_taken = budget.taken.try_update(order, order, grown).is_ok();
         self.bytes += if is_taken { bytes } else { 0 };
         is_taken
     }

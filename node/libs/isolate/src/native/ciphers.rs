@@ -3,7 +3,7 @@
 use aes::cipher::block_padding::Pkcs7;
 use aes::cipher::consts::U16;
 use aes::cipher::{
-    BlockCipher, BlockDecrypt, BlockDecryptMut, BlockEncrypt, BlockEncryptMut, KeyInit, KeyIvInit,
+    BlockCipherDecrypt, BlockCipherEncrypt, BlockModeDecrypt, BlockModeEncrypt, KeyInit, KeyIvInit,
     StreamCipher,
 };
 use aes::{Aes128, Aes192, Aes256};
@@ -89,18 +89,18 @@ fn aes<C>(
     additional: &[u8],
 ) -> Option<Vec<u8>>
 where
-    C: BlockCipher<BlockSize = U16> + BlockDecrypt + BlockEncrypt + KeyInit,
+    C: BlockCipherEncrypt<BlockSize = U16> + BlockCipherDecrypt + KeyInit,
 {
     let length = data.len();
     match operation {
         "encrypt CBC" => {
             data.resize((length + 1).next_multiple_of(BLOCK_BYTES), 0);
             let mode = cbc::Encryptor::<C>::new_from_slices(key, iv).ok()?;
-            mode.encrypt_padded_mut::<Pkcs7>(&mut data, length).ok()?;
+            mode.encrypt_padded::<Pkcs7>(&mut data, length).ok()?;
         }
         "decrypt CBC" => {
             let mode = cbc::Decryptor::<C>::new_from_slices(key, iv).ok()?;
-            return mode.decrypt_padded_mut::<Pkcs7>(&mut data).ok().map(<[u8]>::to_vec);
+            return mode.decrypt_padded::<Pkcs7>(&mut data).ok().map(<[u8]>::to_vec);
         }
         "CTR" => ctr::Ctr128BE::<C>::new_from_slices(key, iv).ok()?.apply_keystream(&mut data),
         // The crates for GCM fix the lengths of IV and tag in their types, while a script may choose any.
@@ -121,12 +121,12 @@ where
         }
         "encrypt KW" => {
             let plain = std::mem::replace(&mut data, vec![0; length + aes_kw::IV_LEN]);
-            aes_kw::Kek::<C>::try_from(key).ok()?.wrap(&plain, &mut data).ok()?;
+            aes_kw::AesKw::<C>::new_from_slice(key).ok()?.wrap_key(&plain, &mut data).ok()?;
         }
         "decrypt KW" => {
             let wrapped =
                 std::mem::replace(&mut data, vec![0; length.checked_sub(aes_kw::IV_LEN)?]);
-            aes_kw::Kek::<C>::try_from(key).ok()?.unwrap(&wrapped, &mut data).ok()?;
+            aes_kw::AesKw::<C>::new_from_slice(key).ok()?.unwrap_key(&wrapped, &mut data).ok()?;
         }
         _ => return None,
     }

@@ -141,7 +141,7 @@ pub(super) async fn fill(
             let mut ways = BTreeMap::new();
             let value: Arc<str> = "v".repeat(VALUE_BYTES_MAX).into();
             let take = |it: u64| it.checked_sub(1);
-            while left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok() {
+            while left.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok() {
                 let probe = world::chance();
                 let write = Write { probe, value: value.clone(), key: format!("{probe:x}") };
                 until_done(&nodes, &mut ways, client, &write).await?;
