@@ -113,7 +113,7 @@ impl MemoryShard {
 
     /// The records kept, oldest first, and forgets them.
     pub fn take_history(&mut self) -> Vec<Record> {
-        self.history.as_mut().map(std::mem::take).unwrap_or_default()
+        self.history.as_mut().map_or_default(std::mem::take)
     }
 
     /// The shard as one node sees it. A node that restarts takes a seat with a new number.

@@ -227,7 +227,7 @@ mod tests {
         assert_eq!(leads(&[100, 0, 100], 8), [4, 0, 4]);
         let many = leads(&[100; 12], 256);
         assert!(many.iter().all(|it| (14..=25).contains(it)), "{many:?}");
-        assert!(spread([1], &[], 3)[&1].is_empty());
+        assert_eq!(spread([1], &[], 3)[&1], []);
     }
 
     #[test]
@@ -277,6 +277,6 @@ mod tests {
             assert_eq!(five.iter().collect::<BTreeSet<_>>().len(), 5);
         }
         assert_eq!(place(ShardId(1), &candidates, 9).len(), 6, "as many as there are");
-        assert!(place(ShardId(1), &[], 3).is_empty());
+        assert_eq!(place(ShardId(1), &[], 3), []);
     }
 }

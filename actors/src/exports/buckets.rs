@@ -33,7 +33,7 @@ pub(super) fn read(
     };
     // One that was deleted a moment ago is not there any more.
     let page = cx.ask(&StorageId(owner), &list)?.ok();
-    let (objects, next) = page.map(|it| (it.objects, it.next)).unwrap_or_default();
+    let (objects, next) = page.map_or_default(|it| (it.objects, it.next));
     let own = objects.into_iter().map(|object| OwnObject { bucket: bucket.clone(), object });
     items.extend(own.map(ExportItem::Object));
     Ok((items, next.map(|key| format!("{bucket}/{key}")).or(buckets.next().map(|it| it.name))))

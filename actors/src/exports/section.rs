@@ -231,7 +231,7 @@ fn identities(
 
 fn reports(list: &PageOwnReports, cx: &mut Operating<'_>) -> Result<Part, Stop> {
     let page = cx.if_supported(|cx| Ok(cx.ask(&DeskId::ONLY, list)??))?;
-    let (reports, next) = page.map(|it| (it.reports, it.next)).unwrap_or_default();
+    let (reports, next) = page.map_or_default(|it| (it.reports, it.next));
     Ok(Part { items: reports.into_iter().map(ExportItem::Report).collect(), next })
 }
 
@@ -249,7 +249,7 @@ fn views(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
 
 fn entries(owner: UserId, list: PageEntries, cx: &mut Operating<'_>) -> Result<Part, Stop> {
     let page = cx.if_supported(|cx| Ok(cx.ask(&DriveId(owner), &list)??))?;
-    let (entries, next) = page.map(|it| (it.entries, it.next)).unwrap_or_default();
+    let (entries, next) = page.map_or_default(|it| (it.entries, it.next));
     let items = entries.into_iter().map(ExportItem::DriveEntry).collect();
     Ok(Part { items, next: next.map(|it| it.0) })
 }
@@ -311,7 +311,7 @@ fn polls(owner: UserId, list: &PagePolls, cx: &mut Operating<'_>) -> Result<Part
 fn votes(owner: UserId, page: PagePolls, cx: &mut Operating<'_>) -> Result<Part, Stop> {
     let list = PageVotedPolls { page };
     let voted = cx.if_supported(|cx| Ok(cx.ask(&PollsterId(owner), &list)??))?;
-    let (polls, next) = voted.map(|it| (it.polls, it.next)).unwrap_or_default();
+    let (polls, next) = voted.map_or_default(|it| (it.polls, it.next));
     let results = cx.ask_many(polls.iter().map(|poll| (*poll, Results {})))?;
     let own = polls.into_iter().zip(results).filter_map(|(poll, it)| {
         let PollView { question, choices: offered, chosen, .. } = it.ok()?;

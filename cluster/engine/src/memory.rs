@@ -282,7 +282,7 @@ impl Engine for MemoryEngine {
         let disk = self.lock()?;
         let found = disk.sound(group)?;
         let (mark, rows) =
-            found.map(|group| (group.mark.clone(), Arc::clone(&group.rows))).unwrap_or_default();
+            found.map_or_default(|group| (group.mark.clone(), Arc::clone(&group.rows)));
         Ok(Box::new(MemorySnapshot { mark, rows, last: None }))
     }
 

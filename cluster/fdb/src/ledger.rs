@@ -191,7 +191,7 @@ impl Shard {
                 if matches!(end, Completion::Committed { .. }) {
                     state.fence = state.fence.max(record.fence);
                     state.cache.apply(&record);
-                    state.missed.as_mut().map(|it| it.push(record)).unwrap_or_default();
+                    state.missed.as_mut().map_or_default(|it| it.push(record));
                 }
             }
         });

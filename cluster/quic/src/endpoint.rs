@@ -144,7 +144,10 @@ impl Quic {
         let key = u64::from_le_bytes(*key);
         config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(key)));
         let mut seed = [0; 32];
-        seed.chunks_exact_mut(8).for_each(|it| it.copy_from_slice(&context.seed().to_le_bytes()));
+        seed.as_chunks_mut::<8>()
+            .0
+            .iter_mut()
+            .for_each(|it| it.copy_from_slice(&context.seed().to_le_bytes()));
         config.rng_seed(Some(seed));
         config.max_udp_payload_size(DATAGRAM_BYTES_MAX).expect("between 1200 and 65527");
         let runtime = Arc::new(NodeRuntime(context.clone()));

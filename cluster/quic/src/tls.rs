@@ -1,4 +1,8 @@
 //! Mutual TLS 1.3 between nodes, with certificates of the cluster's authority.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::any::Any;
 use std::fmt;

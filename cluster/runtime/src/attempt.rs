@@ -194,8 +194,7 @@ impl Router {
         respond: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
     ) {
         let context = self.peers().context().clone();
-        let (began, trace) =
-            (context.now(), requests.first().map(|it| it.trace).unwrap_or_default());
+        let (began, trace) = (context.now(), requests.first().map_or_default(|it| it.trace));
         let reply_handles = ReplyHandle::all(requests.len(), move |answers, time| {
             let took = context.now() - began;
             for answer in &answers {

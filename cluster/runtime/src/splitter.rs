@@ -71,7 +71,7 @@ pub(crate) async fn split_large(parts: &Parts) {
     let bytes_max = parts.registry.settings.get::<SplitAboveMib>() << 20;
     let round = Duration::from_secs(bytes_max / GROWTH_BYTES_PER_SECOND);
     let mut pause = MEASURE_PAUSE;
-    for turn in context.seed() >> 32.. {
+    for turn in context.seed() >> 32..=u64::MAX {
         context.sleep(pause).await;
         let (count, began) = (router.roster().cluster.shards, context.now());
         let shard = turn.checked_rem(count.into()).filter(|_| bytes_max > 0);

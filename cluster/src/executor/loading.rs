@@ -107,7 +107,7 @@ impl Executor {
     pub(super) fn serve(&mut self) {
         self.phase = Phase::Serving;
         self.route_as_stored();
-        for fault in self.monitor.as_ref().map(|it| it.faults()).unwrap_or_default() {
+        for fault in self.monitor.as_ref().map_or_default(|it| it.faults()) {
             self.note_fault(&fault);
         }
         self.load_mailboxes();

@@ -62,13 +62,13 @@ impl Answers {
     /// What has waited for the barrier under way, now that it has held: each may leave once the record that it saw
     /// has committed.
     pub(super) fn barrier_held(&mut self) -> Vec<(u64, Waiting)> {
-        self.under_way.take().map(|(_, covered)| covered).unwrap_or_default()
+        self.under_way.take().map_or_default(|(_, covered)| covered)
     }
 
     /// Takes everything out: by record with its number, the others with none.
     pub(super) fn drain(&mut self) -> Vec<(Option<u64>, Waiting)> {
         let by_record = self.by_record.drain(..).map(|(sequence, it)| (Some(sequence), it));
-        let under_way = self.under_way.take().map(|(_, covered)| covered).unwrap_or_default();
+        let under_way = self.under_way.take().map_or_default(|(_, covered)| covered);
         let by_barrier = under_way.into_iter().chain(self.next_barrier.drain(..));
         by_record.chain(by_barrier.map(|(_, it)| (None, it))).collect()
     }

@@ -131,6 +131,6 @@ impl Handle<SetRestore> for Meta {
         if before.map_or(self.cluster.incarnation == 0, |it| it.stage < set.stage) {
             cx.put::<Restores>(&0, &set);
         }
-        Ok(cx.get::<Restores>(&0).map(|it| it.stage).unwrap_or_default())
+        Ok(cx.get::<Restores>(&0).map_or_default(|it| it.stage))
     }
 }

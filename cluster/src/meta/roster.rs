@@ -138,7 +138,7 @@ impl Roster {
                 } else if *table == Backups::TAG {
                     self.backups = BackupState::decode(row).ok();
                 } else if *table == Restores::TAG {
-                    self.restore = SetRestore::decode(row).map(|it| it.stage).unwrap_or_default();
+                    self.restore = SetRestore::decode(row).map_or_default(|it| it.stage);
                 } else if *table == Splits::TAG {
                     self.splits.extend(Split::decode(row).map(|it| (ShardId(number), it)));
                 } else if *table == Leaders::TAG {

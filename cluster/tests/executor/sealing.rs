@@ -122,7 +122,7 @@ fn rows_are_migrated_locked_and_mended() {
         assert_eq!(world.call(&SHARD, &Reseal {}), Ok(Ok(true)));
         take_over(&mut world, &[1]);
         assert!(is_pending(&mut world));
-        assert!(reseal(&mut world).is_empty());
+        assert_eq!(reseal(&mut world), [0_u64; 0]);
         assert_eq!(plain_rows(&world), 0);
 
         take_over(&mut world, &[2]);
@@ -130,7 +130,7 @@ fn rows_are_migrated_locked_and_mended() {
         assert!(reseal(&mut world).into_iter().eq(0..SAFES));
 
         take_over(&mut world, &[2, 1]);
-        assert!(reseal(&mut world).is_empty());
+        assert_eq!(reseal(&mut world), [0_u64; 0]);
         take_over(&mut world, &[2]);
         assert!(!is_pending(&mut world));
         for safe in 0..SAFES {

@@ -1,4 +1,8 @@
 //! TLS for connections to services: public authorities, and those that the operator trusts.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::sync::Arc;
 

@@ -1,6 +1,10 @@
 //! HTTP client of all commands: addresses, TLS, and the causes of failed connections.
 //!
 //! It follows no redirect, so a key goes only to the address that it was given for.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::error::Error;
 use std::io;

@@ -210,7 +210,7 @@ fn is_foreign(token: &str) -> bool {
 pub(crate) fn bearer_text(headers: &HeaderMap) -> Result<Option<&str>, Problem> {
     let mut given = headers.get_all(header::AUTHORIZATION).iter();
     let Some(first) = given.next() else { return Ok(None) };
-    let only = Some(first).filter(|_| given.next().is_none());
+    let only = given.next().is_none().then_some(first);
     only.and_then(bearer).ok_or_else(token_invalid).map(Some)
 }
 

@@ -62,7 +62,7 @@ impl HttpBody for Lingering {
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.as_ref().map(Body::size_hint).unwrap_or_default()
+        self.body.as_ref().map_or_default(Body::size_hint)
     }
 }
 
@@ -107,7 +107,7 @@ impl HttpBody for Chunked {
 
     fn size_hint(&self) -> SizeHint {
         let exact = self.body.size_hint().exact();
-        exact.map(|it| SizeHint::with_exact(it + self.rest.len() as u64)).unwrap_or_default()
+        exact.map_or_default(|it| SizeHint::with_exact(it + self.rest.len() as u64))
     }
 }
 

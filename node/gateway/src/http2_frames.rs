@@ -110,6 +110,6 @@ impl HttpBody for Received {
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.left_bytes.map(SizeHint::with_exact).unwrap_or_default()
+        self.left_bytes.map_or_default(SizeHint::with_exact)
     }
 }

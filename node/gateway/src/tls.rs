@@ -1,4 +1,8 @@
 //! TLS 1.3 and 1.2 for clients, with reloading of certificates.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::fs;
 use std::io;

@@ -66,7 +66,7 @@ impl Overview {
             release,
             is_there: report.is_some(),
             silent_ms: silence.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX)),
-            version: report.map(|it| it.version.clone()).unwrap_or_default(),
+            version: report.map_or_default(|it| it.version.clone()),
             up_ms: report.map_or(0, |it| it.up_ms),
             copies: copies.len(),
             leads: copies.iter().filter(|it| it.led.is_some()).count(),

@@ -227,7 +227,7 @@ impl Placement {
         let copies = |node: &NodeId| Some(&self.blobs.get(node)?.as_ref()?.copies);
         if let Some(own) = copies(&node) {
             let is_empty = !own.takes_copies && own.is_checked && own.count == 0;
-            let why = own.failure.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
+            let why = own.failure.as_ref().map_or_default(|it| format!(" ({it})"));
             return (!is_empty).then(|| format!("its blobs to be handed over{why}"));
         }
         if self.roster.drains.get(&node).is_some_and(|it| it.is_complete) {

@@ -97,7 +97,7 @@ async fn read_hot(client: Arc<Client>, _: String, _: Nothing) -> Result<ShardLoa
         let hot = load.hot.into_iter();
         ShardLoad {
             shard: shard.0,
-            leader: roster.nodes.get(&node).map(|it| it.name.clone()).unwrap_or_default(),
+            leader: roster.nodes.get(&node).map_or_default(|it| it.name.clone()),
             per_second: load.per_second,
             hot: hot.map(|it| HotEntity { entity: it.entity, per_second: it.per_second }).collect(),
         }

@@ -1,6 +1,10 @@
 //! The binary `roost`, as people start it.
 //!
 //! Covers: `boot`, `client`, `config`, `node`, `roost`, `server`.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::net::{SocketAddr, TcpListener, TcpStream};

@@ -1,4 +1,8 @@
 //! Sends requests to nodes, and says what came of each.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::collections::BTreeMap;
 use std::time::Duration;

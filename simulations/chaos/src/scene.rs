@@ -168,7 +168,7 @@ impl Scene<'_> {
 
     /// Waits until each client has finished [`CALM_OPERATIONS`] more operations.
     pub(crate) fn load_goes_on(&mut self) -> Result<(), ChaosError> {
-        let finished = |scene: &Self| scene.load.as_ref().map(Load::finished).unwrap_or_default();
+        let finished = |scene: &Self| scene.load.as_ref().map_or_default(Load::finished);
         let before = finished(self);
         // Each operation has its own timeout, so a slow machine only takes longer.
         for count in 1..=CALM_OPERATIONS {

@@ -1,4 +1,8 @@
 //! QUIC client that is no node of the cluster.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

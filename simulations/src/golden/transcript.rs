@@ -188,7 +188,7 @@ fn part(family: &Family, key: &[u8], value: Option<&[u8]>) -> Result<String, Str
         return Ok(format!("{} ends at {last}", table.name));
     }
     let is_row = [Part::Row as u8, Part::Item as u8].contains(part);
-    let row = value.map(|it| format!(" = {}", table.row.text(it))).unwrap_or_default();
+    let row = value.map_or_default(|it| format!(" = {}", table.row.text(it)));
     is_row.then(|| format!("{} {}{row}", table.name, (table.show_key)(rest))).ok_or_else(strange)
 }
 

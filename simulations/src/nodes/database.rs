@@ -80,7 +80,7 @@ impl World {
                     commit: Duration::from_micros(chance.magnitude(1_000..=50_000)),
                     failures: *chance.pick(&[0, 10, 50, 200]),
                     page_rows: *chance.pick(&[None, Some(1), Some(3), Some(20)]),
-                    outage: Some(outage).filter(|_| chance.below(8) == 0),
+                    outage: (chance.below(8) == 0).then_some(outage),
                 });
                 world.note("weather", &[], &[]);
                 sleep(Duration::from_millis(chance.magnitude(200..=15_000))).await;

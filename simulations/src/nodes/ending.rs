@@ -117,7 +117,7 @@ impl World {
     fn needs(&self, id: GroupId, node: NodeId) -> bool {
         let groups = self.groups(id);
         let leading = groups.iter().find(|it| it.believes_to_lead());
-        let voters = leading.map(|it| it.status().voters).unwrap_or_default();
+        let voters = leading.map_or_default(|it| it.status().voters);
         let going = self.going();
         let is_there = |it: &NodeId| going.contains_key(it);
         let is_one_missing = self.assigned(id).iter().any(|it| !is_there(it));

@@ -35,7 +35,7 @@ impl Recorder {
 
     /// What was kept.
     pub fn take(&self) -> Timeline {
-        self.0.as_ref().map(|it| it.borrow().timeline.clone()).unwrap_or_default()
+        self.0.as_ref().map_or_default(|it| it.borrow().timeline.clone())
     }
 }
 

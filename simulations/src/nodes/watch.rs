@@ -167,7 +167,7 @@ impl Witness {
 impl Seen {
     fn of(step: &Step) -> Self {
         let record = step.record.as_ref();
-        let fence = record.map(|it| it.fence).unwrap_or_default();
+        let fence = record.map_or_default(|it| it.fence);
         let checksum = record.map_or(0, |it| crc32c::crc32c(&it.encode()));
         Self { verdict: step.verdict, fence, checksum }
     }

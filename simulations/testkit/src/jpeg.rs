@@ -59,7 +59,7 @@ fn blocks(scan: &[(u8, (u8, u8))], units: usize) -> Vec<u8> {
     let mut later = 0;
     for (_, (factor, value)) in scan {
         let difference = i32::from(*value) - 128;
-        let length = i32::BITS - difference.abs().leading_zeros();
+        let length = difference.abs().cast_unsigned().bit_width();
         push(length.cast_signed(), 4);
         push(difference - i32::from(difference < 0), length);
         push(0, 1 + 5 * u32::from(factor * factor - 1));

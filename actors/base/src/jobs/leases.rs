@@ -138,7 +138,7 @@ impl Partition {
         if waiting.is_some() {
             cx.remove::<Waiting>(&id);
         }
-        let mut past = waiting.map(|it| it.past).unwrap_or_default();
+        let mut past = waiting.map_or_default(|it| it.past);
         // A dead letter of another queue has attempts, and has had no lease here.
         if past.count == 0 || past.fence == 0 {
             past.first_taken_at = now;

@@ -165,5 +165,5 @@ pub fn nodes_behind(read: Seq, last: Seq) -> impl Iterator<Item = u64> {
 }
 
 fn lowest_bit(number: u64) -> u64 {
-    number & number.wrapping_neg()
+    number.isolate_lowest_one()
 }

@@ -344,7 +344,7 @@ fn find(scope: &Scope, path: &DrivePath, cx: &Cx<'_>) -> Option<Node> {
 
 pub(super) fn properties(node: &Node, cx: &Cx<'_>) -> Vec<Property> {
     let found = node.entry.has_properties.then(|| cx.get::<Properties>(&node.id)).flatten();
-    found.map(|it| it.properties).unwrap_or_default()
+    found.map_or_default(|it| it.properties)
 }
 
 pub(super) fn describe(

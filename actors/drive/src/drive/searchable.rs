@@ -145,7 +145,7 @@ impl Node {
     /// The labels that it should have: those of its folder, and its own id if it has members.
     pub(super) fn labels(&self, cx: &Cx<'_>) -> Vec<EntryId> {
         let Some(folder) = self.entry.parent else { return Vec::new() };
-        let mut shares = Self::get(folder, cx).map(|it| it.entry.shares).unwrap_or_default();
+        let mut shares = Self::get(folder, cx).map_or_default(|it| it.entry.shares);
         if self.entry.is_shared && !rows_of::<Members>(self.id, 1, cx).is_empty() {
             shares.push(self.id);
         }

@@ -102,7 +102,7 @@ impl Machine<'_> {
         let is_weak = match metatable.map(|it| self.field(it, "__mode")) {
             Some(Value::Text(mode)) => {
                 self.meter.spend(mode.len());
-                [b'k', b'v'].map(|it| mode.contains(&it))
+                b"kv".map(|it| mode.contains(&it))
             }
             _ => [false; 2],
         };

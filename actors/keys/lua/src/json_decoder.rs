@@ -182,7 +182,7 @@ fn is_strict(word: &[u8]) -> bool {
 
 /// The character of one `\uXXXX`, or of a pair of surrogates.
 fn unicode(text: &[u8]) -> Option<char> {
-    let units = text.chunks_exact(6).map_while(|escape| {
+    let units = text.as_chunks::<6>().0.iter().map_while(|escape| {
         let digits = str::from_utf8(escape.strip_prefix(b"\\u")?).ok()?;
         Some(number::parse_digits(digits, 16)? as u16)
     });

@@ -425,7 +425,7 @@ impl Machine<'_> {
 
     pub(crate) fn error_on(&self, position: Option<String>, message: &[u8]) -> Fault {
         self.meter.spend(ERROR_STEPS);
-        let place = position.map(|it| it + ": ").unwrap_or_default();
+        let place = position.map_or_default(|it| it + ": ");
         self.string([place.as_bytes(), message].concat()).map_or_else(|it| it, Fault::Error)
     }
 

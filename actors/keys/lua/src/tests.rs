@@ -159,7 +159,7 @@ fn millions_of_small_tables_run_out_of_memory() {
 fn large_values_pass_and_unused_strings_are_freed() {
     let large = vec![b'a'; 64 << 20];
     let reply = eval("return redis.call('echo', ARGV[1])", &[&large], &mut (5 * STEPS));
-    assert!(reply == Ok(large.into()));
+    assert_eq!(reply, Ok(large.into()));
     assert_eq!(shown("local s = ('a'):rep(1e6) for i = 1, 299 do local t = s .. i end"), "$-1|");
     assert_eq!(shown("return redis.call('count', ('a'):rep(7999):byte(1, -1))"), ":7999|");
 }

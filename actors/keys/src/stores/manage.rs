@@ -176,7 +176,7 @@ impl Operation for ListStores {
         let limit = self.limit.items().min(PAGE_STORES_MAX);
         let page = PageStores { from: self.cursor.clone(), limit: u32::from(self.limit) + 1 };
         let page = cx.if_supported(|cx| cx.ask(&CATALOG, &page))?.transpose()?;
-        let mut stores = page.map(|it| it.0).unwrap_or_default();
+        let mut stores = page.map_or_default(|it| it.0);
         let next = stores.get(limit).map(|it| it.0.clone());
         stores.truncate(limit);
         Ok(StoreList { stores: views(cx, stores)?, next })

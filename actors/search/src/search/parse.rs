@@ -83,7 +83,7 @@ impl ParsedQuery {
         let mut rest = &parts[..];
         while let Some(first) = rest.first() {
             let is_joined = |it: &&[Part<'_>]| it[0].is_or() && it[1].goes_with(first);
-            let count = 1 + 2 * rest[1..].chunks_exact(2).take_while(is_joined).count();
+            let count = 1 + 2 * rest[1..].as_chunks::<2>().0.iter().take_while(is_joined).count();
             let operands = rest[..count].iter().step_by(2);
             if count > 1 && first.filter().is_none() {
                 query.add_either(operands);

@@ -128,7 +128,7 @@ impl Handle<MarkSearcher> for QueryCounter {
         let mut rows = cx.scan::<Queries>(&page.from, MARKED_ROWS + 1).into_iter();
         for (q, row) in rows.by_ref().take(MARKED_ROWS) {
             let search = CountSearch::of(user, &q);
-            let mut withdrawn = cx.get::<Withdrawn>(&q).map(|it| it.searchers).unwrap_or_default();
+            let mut withdrawn = cx.get::<Withdrawn>(&q).map_or_default(|it| it.searchers);
             if is_suspended {
                 let supporters = || Some(cx.get::<Supporters>(&q)?.searchers);
                 let all = row.searchers.clone().or_else(supporters).unwrap_or_default();
@@ -195,7 +195,7 @@ impl QueryCounter {
                 }
             }
         }
-        self.sweep_from = rows.next().map(|it| it.0).unwrap_or_default();
+        self.sweep_from = rows.next().map_or_default(|it| it.0);
     }
 }
 

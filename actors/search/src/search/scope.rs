@@ -91,7 +91,7 @@ impl Scope {
                 .required
                 .push(Matcher::any(self.readers.iter().copied().map(Keyword::Readers)).into());
         }
-        let public = Some(public).filter(|_| !self.is_private_only);
+        let public = (!self.is_private_only).then_some(public);
         IndexQueries(public.into_iter().chain([private]).collect())
     }
 }

@@ -53,7 +53,7 @@ impl Handle<NoteSearches> for Searcher {
         for Searched { q, is_counted, is_missed } in note.searches {
             cx.publish(&UserSearched { user: cx.key().0, missed: is_missed.then(|| q.clone()) });
             let before = self.history.extract_if(.., |it| it.search.q == q).next();
-            let mut counted_at = before.map(|it| it.counted_at).unwrap_or_default();
+            let mut counted_at = before.map_or_default(|it| it.counted_at);
             if is_counted && cx.now().since(counted_at) >= COUNTED_AGAIN_AFTER {
                 counted_at = cx.now();
                 if cx.entropy().is_multiple_of(cx.setting::<SampleOneIn>()) {

@@ -111,7 +111,7 @@ fn searches(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop
         supported(cx, |cx| cx.ask_both_recent(own, [(BlocklistId::ONLY, ReadBlocklist {})]))?;
     let blocklist = blocklist.remove(0)?;
 
-    let starts = [Some(name_key(typed)).filter(|_| !is_punctuation(typed)), other_layout(typed)];
+    let starts = [(!is_punctuation(typed)).then_some(name_key(typed)), other_layout(typed)];
     let begins = |name: &str| {
         let key = name_key(name);
         starts.iter().flatten().any(|it| key.starts_with(it))

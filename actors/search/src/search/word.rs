@@ -46,7 +46,7 @@ impl Word {
         all.extend(regrouped(own));
         all.extend(with_other_long_vowels(&self.typed));
         if let [one] = own {
-            let noun = without_particle(&one.word()).map(runs).unwrap_or_default();
+            let noun = without_particle(&one.word()).map_or_default(runs);
             all.extend(own.iter().chain(&noun).flat_map(splits));
         }
         self.alternatives.extend(all.iter().map(|it| phrase(it)));

@@ -351,7 +351,7 @@ impl Inbox {
         };
         cx.put::<Items>(&place, &left);
         self.report_changed(place, &left, cx);
-        Some(left.line()).filter(|_| !self.is_read(place, &left))
+        (!self.is_read(place, &left)).then_some(left.line())
     }
 
     fn read(&mut self, place: Id, mut item: Item, cx: &mut Cx<'_>) {

@@ -252,7 +252,7 @@ impl Handle<SendResetLink> for Dispatcher {
 
 impl Handle<UseResetLink> for Dispatcher {
     fn handle(&mut self, used: UseResetLink, cx: &mut Cx<'_>) -> Result<(), ResetLinkError> {
-        let links = with_valid_links(cx).map(|it| it.links).unwrap_or_default();
+        let links = with_valid_links(cx).map_or_default(|it| it.links);
         if !links.iter().any(|it| it.digest.is(&used.digest)) {
             return Err(ResetLinkError::Invalid);
         }

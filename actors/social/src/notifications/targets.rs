@@ -215,7 +215,7 @@ impl Handle<TryCode> for Dispatcher {
 
         let is_confirmed = tried.code == target.code();
         let code = SentCode { tries: code.tries + 1, ..code };
-        let code = Some(code).filter(|_| !is_confirmed);
+        let code = (!is_confirmed).then_some(code);
         cx.put::<Targets>(&tried.target, &Target { is_confirmed, code, ..target });
         Ok(if is_confirmed { CodeOutcome::Confirmed } else { CodeOutcome::Wrong })
     }

@@ -283,7 +283,7 @@ impl Author {
             // What a post has besides a text is read from its author.
             let public = public_feed(&row, cx);
             let is_whole = row.details.is_none() && row.body.len() <= BODY_DELIVERED_MAX;
-            let deliver = Deliver { author, post, body: Some(row.body).filter(|_| is_whole) };
+            let deliver = Deliver { author, post, body: is_whole.then_some(row.body) };
             cx.send_many(public, &deliver);
             self.deliver(&deliver, cx);
         }

@@ -52,7 +52,7 @@ impl Post {
     pub(super) fn view(self, post: PostId) -> PostView {
         let view = PostView::new(post, self.body);
         let Some(details) = self.details else { return view };
-        let Details { reply_to, edited_at, warning, mentions, edits: _, .. } = *details;
+        let Details { reply_to, edited_at, warning, mentions, .. } = *details;
         let Details { visibility, quote, attachments, custom, .. } = *details;
         PostView {
             reply_to,

@@ -433,7 +433,7 @@ fn a_lost_history_takes_nothing_from_the_device() {
 fn an_agreement_outlasts_a_pattern_but_not_a_lost_history() {
     let ignore = |base: &mut Base| {
         let excluded = Excluded { ignored: ["\0a".to_owned()].into(), ..Excluded::default() };
-        assert!(base.plan(&tree(""), &tree("a=1#2"), &excluded, Time(0)).is_empty());
+        assert_eq!(base.plan(&tree(""), &tree("a=1#2"), &excluded, Time(0)), []);
     };
     let rows = [
         "a=1#2 | a=2#2 | a=1#2 | a=2#2",

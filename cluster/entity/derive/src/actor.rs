@@ -159,9 +159,7 @@ impl Handler {
                 "a handler cannot wait: send a message or enqueue a job instead",
             ));
         }
-        let fits = |it: &syn::Receiver| {
-            matches!(it.kind, syn::ReceiverKind::Reference(_, _, mutable) if is_command || mutable.is_none())
-        };
+        let fits = |it: &syn::Receiver| matches!(it.kind, syn::ReceiverKind::Reference(_, _, mutable) if is_command || mutable.is_none());
         if !signature.receiver().is_some_and(fits) {
             return Err(error(
                 &signature.ident,

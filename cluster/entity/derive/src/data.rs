@@ -203,7 +203,7 @@ fn implementation(flavor: Flavor, item: &DeriveInput, arguments: &Arguments) -> 
 fn fingerprint(data: &Data) -> TokenStream {
     let of_fields = |name: &str, fields: &Fields| {
         let fields = fields.iter().map(|it| {
-            let (name, of) = (it.ident.as_ref().map(Ident::to_string).unwrap_or_default(), &it.ty);
+            let (name, of) = (it.ident.as_ref().map_or_default(Ident::to_string), &it.ty);
             // Such a field is recursive, or is stored as another type.
             let is_custom = it.attrs.iter().any(|it| it.path().is_ident("rkyv"));
             let storable = quote!(::roost::storable::Storable);

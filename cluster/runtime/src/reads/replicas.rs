@@ -153,7 +153,7 @@ pub(super) async fn read_group(
 ) -> Option<Found> {
     let (roster, monitor) = (parts.router.roster(), parts.monitor.as_deref());
     // The rows may not have the quarantine yet.
-    let faults = monitor.map(Monitor::faults).unwrap_or_default();
+    let faults = monitor.map_or_default(Monitor::faults);
     if faults.iter().any(|fault| requests.iter().any(|it| it.to == fault.entity)) {
         return None;
     }

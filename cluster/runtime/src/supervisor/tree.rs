@@ -411,7 +411,7 @@ mod tests {
         assert_eq!(supervisor.children().await, ["it"]);
 
         supervisor.stop("it");
-        assert!(supervisor.children().await.is_empty());
+        assert_eq!(supervisor.children().await, [""; 0]);
     }
 
     #[tokio::test(start_paused = true)]
@@ -441,7 +441,7 @@ mod tests {
             async move { assert!(run >= 20, "it fails") }
         });
         tokio::time::sleep(Duration::from_millis(50)).await;
-        assert!(top.failing().is_empty());
+        assert_eq!(top.failing(), [""; 0]);
         tokio::time::sleep(Duration::from_secs(5)).await;
         assert_eq!(top.failing(), ["loops"]);
         tokio::time::sleep(Duration::from_secs(30)).await;

@@ -154,7 +154,7 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
         (true, true) | (false, false) => {}
     }
     let meet = async |quic: &Quic, context: &NodeContext| {
-        let join = Some(advertise).filter(|_| restore.is_none());
+        let join = restore.is_none().then_some(advertise);
         ask_until_clear(quic, context, &me, catalog, join, waits).await
     };
     let decided = way.open(meet)?.and_then(|(number, mut founding, facts)| {

@@ -85,7 +85,7 @@ impl Reception {
 
     /// The nodes of the roster, or the founders while it is empty.
     pub(super) fn nodes(&self) -> Vec<NodeId> {
-        let roster = self.0.router().map(|it| it.roster()).unwrap_or_default();
+        let roster = self.0.router().map_or_default(|it| it.roster());
         if !roster.nodes.is_empty() {
             return roster.nodes.keys().copied().collect();
         }
@@ -161,7 +161,7 @@ impl Inner {
 
     fn presence(&self) -> Presence {
         // No node joins a cluster that is being restored.
-        let roster = self.router().map(|it| it.roster()).unwrap_or_default();
+        let roster = self.router().map_or_default(|it| it.roster());
         let is_founded = roster.cluster.incarnation > 0 && roster.restore == RestoreStage::Done;
         let founding = self.founding.clone().filter(|_| !is_founded);
         let stage = founding.map_or(Stage::Founded, Stage::Founding);

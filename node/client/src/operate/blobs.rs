@@ -90,8 +90,7 @@ impl View {
 
     fn progress(&self) -> Option<String> {
         let moved: u64 = self.reports().map(|it| it.moved).sum();
-        let waits =
-            self.waits_for.as_ref().map(|it| format!("; waiting for {it}")).unwrap_or_default();
+        let waits = self.waits_for.as_ref().map_or_default(|it| format!("; waiting for {it}"));
         self.is_moving.then(|| format!("Blobs are moving: {moved} so far{waits}."))
     }
 

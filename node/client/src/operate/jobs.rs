@@ -170,7 +170,7 @@ pub fn queue_table(queues: &[QueueStatus], now: Time) -> String {
     ];
     let mut table = Table::new(&head);
     for QueueStatus { queue, is_paused, counts, oldest_ready_at, .. } in queues {
-        let oldest = oldest_ready_at.map(|it| seconds(now, it)).unwrap_or_default();
+        let oldest = oldest_ready_at.map_or_default(|it| seconds(now, it));
         let numbers = [
             counts.ready,
             counts.blocked,
@@ -200,12 +200,12 @@ pub fn job_table(jobs: &[JobView], now: Time) -> String {
             JobStage::Running(it) => ("running", Some(it.since), it.worker),
             JobStage::Dead(since) => ("DEAD", Some(since), None),
         };
-        let total = job.progress.total.map(|it| format!("/{it}")).unwrap_or_default();
+        let total = job.progress.total.map_or_default(|it| format!("/{it}"));
         table.row(vec![
             job.job.to_string(),
             is.to_owned(),
-            or_dash(&since.map(|it| seconds(now, it)).unwrap_or_default()),
-            or_dash(&node.map(|it| it.node.to_string()).unwrap_or_default()),
+            or_dash(&since.map_or_default(|it| seconds(now, it))),
+            or_dash(&node.map_or_default(|it| it.node.to_string())),
             format!("{}{total}", job.progress.done),
             job.attempts.to_string(),
             or_dash(&short(job.error.as_deref().unwrap_or_default())),

@@ -198,7 +198,7 @@ pub fn word(text: &str) -> Result<String, &'static str> {
 fn progress(node: &NodePlacement) -> String {
     let NodePlacement { name, replicas, shards_to_move, .. } = node;
     let blobs = node.blobs.map_or_else(|| "no answer".to_owned(), |it| format!("{it} blobs"));
-    let waits = node.waits_for.as_ref().map(|it| format!("; waiting for {it}")).unwrap_or_default();
+    let waits = node.waits_for.as_ref().map_or_default(|it| format!("; waiting for {it}"));
     format!("{name}: {replicas} replicas, {blobs}; {shards_to_move} shards to move{waits}")
 }
 

@@ -61,7 +61,7 @@ pub(super) fn table(shards: &[ShardStatus]) -> String {
             shard.led.as_ref().map_or("-".to_owned(), |it| get(it).to_string())
         };
         let name = if shard.shard == META.0 { "meta".to_owned() } else { shard.shard.to_string() };
-        let leader = shard.leader.map(|it| it.to_string()).unwrap_or_default();
+        let leader = shard.leader.map_or_default(|it| it.to_string());
         table.row(vec![
             name,
             yes(shard.is_serving),

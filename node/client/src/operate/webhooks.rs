@@ -246,7 +246,7 @@ impl OfWebhook {
     }
 
     async fn deliveries(&self, state: Option<String>) -> Result<(), OperateError> {
-        let query = state.map(|it| format!("?state={it}")).unwrap_or_default();
+        let query = state.map_or_default(|it| format!("?state={it}"));
         let answer = self.get(&format!("/deliveries{query}")).await?;
         let mut rows = answer["items"].clone();
         for row in rows.as_array_mut().into_iter().flatten() {

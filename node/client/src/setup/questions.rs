@@ -32,7 +32,7 @@ impl Question {
             return Err(self.missing());
         }
         let shown = self.default.filter(|it| !it.is_empty());
-        let shown = shown.map(|it| format!(" [{it}]")).unwrap_or_default();
+        let shown = shown.map_or_default(|it| format!(" [{it}]"));
         loop {
             eprint!("\n{}{shown}: ", self.text);
             let line = io::stdin().lines().next().ok_or_else(|| self.missing())??;

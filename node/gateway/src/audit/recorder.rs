@@ -184,7 +184,7 @@ impl Recorder {
         }
         let (id, router) = (self.ports.id(), self.client.router());
         let me = router.peers().me();
-        let prefix = author.acts_for.map(|user| format!("for={user} ")).unwrap_or_default();
+        let prefix = author.acts_for.map_or_default(|user| format!("for={user} "));
         let entry = AuditEntry {
             id,
             at: id.time(),

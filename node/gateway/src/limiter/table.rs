@@ -149,7 +149,7 @@ mod tests {
         let (mut table, now) = (Table::default(), Time(1_000_000));
         let id = CounterId(Id(7));
         assert!(table.take(id, &QUOTA, now, 1).is_allowed);
-        assert!(table.reports(1, now, 9).is_empty());
+        assert_eq!(table.reports(1, now, 9), []);
         let later = now + base::limits::allowance::PERIOD;
         let reports = table.reports(1, later, 9);
         assert_eq!(reports.iter().map(|(id, it)| (*id, it.spent)).collect::<Vec<_>>(), [(id, 1)]);

@@ -1,4 +1,8 @@
 //! Clients of S3 services, and signatures with their credentials.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::error::Error;
 use std::fs;

@@ -15,19 +15,19 @@ const LENGTH_BYTES: usize = 4;
 
 /// Compresses a frame; `None` when that saves less than an eighth, which is not worth unpacking it with every read.
 pub(crate) fn compress(frame: &[u8]) -> Option<Vec<u8>> {
-    let packed = lz4_flex::compress(frame);
+    let packed = lz4_flex::block::compress(frame);
     (packed.len() < frame.len() - frame.len() / 8).then_some(packed)
 }
 
 /// Compresses a frame of content whose first frame was worth it.
 pub(crate) fn compress_always(frame: &[u8]) -> Vec<u8> {
-    lz4_flex::compress(frame)
+    lz4_flex::block::compress(frame)
 }
 
 /// Decompresses a frame whose original size was `bytes`.
 pub(crate) fn restore(packed: &[u8], bytes: usize) -> io::Result<Vec<u8>> {
     let damaged = || io::Error::new(io::ErrorKind::InvalidData, "a frame of a blob is damaged");
-    let frame = lz4_flex::decompress(packed, bytes).map_err(|_damage| damaged())?;
+    let frame = lz4_flex::block::decompress(packed, bytes).map_err(|_damage| damaged())?;
     if frame.len() == bytes { Ok(frame) } else { Err(damaged()) }
 }
 

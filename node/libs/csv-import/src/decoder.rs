@@ -117,7 +117,7 @@ impl<R: Read> Decoder<R> {
 /// UTF-16 without a byte-order mark: every other byte of most names in a header is NUL.
 fn unmarked_utf_16(bytes: &[u8]) -> Option<&'static Encoding> {
     let header = &bytes[..bytes.len().min(HEADER_BYTES)];
-    let nuls = |side: usize| header.chunks_exact(2).filter(|it| it[side] == 0).count();
+    let nuls = |side: usize| header.as_chunks::<2>().0.iter().filter(|it| it[side] == 0).count();
     match (nuls(0), nuls(1)) {
         (0, second) if 4 * second > header.len() => Some(UTF_16LE),
         (first, 0) if 4 * first > header.len() => Some(UTF_16BE),

@@ -10,7 +10,7 @@ use crate::lines::Lines;
 use crate::row::Row;
 
 /// Separators that are detected, the usual one first.
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const SEPARATORS: [u8; 4] = *b",;\t|";
 
 /// Rows among which the header is searched: titles and notes above a table are few.
 const HEADER_ROWS_MAX: usize = 12;

@@ -42,7 +42,7 @@ impl Canvas {
         }
         let pixels = decoded.into_rgba8().into_raw();
         let canvas = Self { width, height, channels: Channels::Rgba, pixels };
-        let is_opaque = canvas.pixels.chunks_exact(4).all(|pixel| pixel[3] == u8::MAX);
+        let is_opaque = canvas.pixels.as_chunks::<4>().0.iter().all(|pixel| pixel[3] == u8::MAX);
         if is_opaque { canvas.flattened() } else { canvas }
     }
 

@@ -76,7 +76,7 @@ pub(crate) fn is_misread(file: &[u8]) -> bool {
     for (code, segment) in segments(file) {
         match (code, segment) {
             (BASELINE | EXTENDED, [_, _, _, _, _, _, components @ ..]) => {
-                sampling = components.chunks_exact(3).map(|it| it[1]).collect();
+                sampling = components.as_chunks::<3>().0.iter().map(|it| it[1]).collect();
             }
             (SCAN, [components, ..]) => {
                 let is_subsampled = sampling.iter().any(|it| *it != 0x11);

@@ -291,8 +291,13 @@ fn blurhash(canvas: &Canvas) -> Result<String, ImageError> {
     let factor = factor.min(1.0);
     let small = canvas.resized(scaled(canvas.width, factor), scaled(canvas.height, factor))?;
     let small = small.flattened();
-    let pixels: Vec<u8> =
-        small.pixels.chunks_exact(3).flat_map(|it| [it[0], it[1], it[2], u8::MAX]).collect();
+    let pixels: Vec<u8> = small
+        .pixels
+        .as_chunks::<3>()
+        .0
+        .iter()
+        .flat_map(|it| [it[0], it[1], it[2], u8::MAX])
+        .collect();
     let (across, down) = if canvas.width >= canvas.height { (4, 3) } else { (3, 4) };
     blurhash::encode(across, down, small.width, small.height, &pixels).map_err(ImageError::damaged)
 }

@@ -182,7 +182,7 @@ fn abort(ctx: &Ctx<'_>, node: &Node, error: &rquickjs::Error) -> ! {
         node.end("Aborted", &error.to_string());
     }
     let thrown: Value<'_> = ctx.catch();
-    let text = thrown.get::<Coerced<String>>().map(|it| it.0).unwrap_or_default();
+    let text = thrown.get::<Coerced<String>>().map_or_default(|it| it.0);
     // The engine throws `null` when there is no room for an error.
     if thrown.is_null() || text == "InternalError: out of memory" {
         node.end("Memory", "");

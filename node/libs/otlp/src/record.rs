@@ -145,7 +145,7 @@ fn group(resource: Option<Resource>, records: impl Iterator<Item = Record>) -> G
     let [service, node] = NAMED_BY.map(|it| resource.remove(it));
     let node = node.or_else(|| resource.get("host.name").cloned());
     let service = service.as_ref().map_or("unknown_service".into(), text_of);
-    let node = node.as_ref().map(text_of).unwrap_or_default();
+    let node = node.as_ref().map_or_default(text_of);
     let named = |it| Record { service: service.to_string(), node: node.to_string(), ..it };
     Group { resource, records: records.map(named).collect() }
 }

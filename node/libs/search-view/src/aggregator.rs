@@ -47,7 +47,7 @@ struct PartResponse {
 
 /// Answers an operation of this node; with no bytes if no shard has answered.
 pub(crate) async fn answer(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
-    search(&view, &question).await.map(|it| it.encoded(Release::NEWEST).into()).unwrap_or_default()
+    search(&view, &question).await.map_or_default(|it| it.encoded(Release::NEWEST).into())
 }
 
 /// Runs encoded [`IndexQueries`]. None if no shard has answered.
@@ -80,10 +80,7 @@ pub(crate) async fn search(view: &SearchView, question: &Bytes) -> Option<Hits> 
 /// Answers another node.
 pub(crate) async fn answer_part(view: Arc<SearchView>, request: Bytes) -> Vec<u8> {
     let Ok(request) = PartRequest::decode(&request) else { return Vec::new() };
-    search_here(&view, request)
-        .await
-        .map(|it| it.encoded(Release::NEWEST).into())
-        .unwrap_or_default()
+    search_here(&view, request).await.map_or_default(|it| it.encoded(Release::NEWEST).into())
 }
 
 /// A node takes requests before it has an index. While no shard answers in that time, the query is repeated.

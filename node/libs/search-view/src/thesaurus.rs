@@ -35,7 +35,7 @@ pub(crate) async fn answer(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
     } else {
         Some(HitsOrSynonyms::Synonyms(synonyms))
     };
-    answer.map(|it| it.encoded(Release::NEWEST).into()).unwrap_or_default()
+    answer.map_or_default(|it| it.encoded(Release::NEWEST).into())
 }
 
 /// The thesaurus, or its last copy. None if the entity has never answered.

@@ -96,7 +96,7 @@ impl SearchView {
     pub fn status(&self) -> IndexStatus {
         let (now, directory) = (self.context().now(), self.node().router().roster().directory());
         let line = |shard: &ShardId, progress: &Progress, state| {
-            let slots = directory.as_ref().map(|it| it.range(*shard)).unwrap_or_default();
+            let slots = directory.as_ref().map_or_default(|it| it.range(*shard));
             let percent = |slot: u16| {
                 100 * usize::from(slot.saturating_sub(slots.start)) / slots.len().max(1)
             };

@@ -65,7 +65,7 @@ impl<'a> Report<'a> {
             "key": key.name.escape_ascii().to_string(),
             "detail": detail,
         });
-        let detail = detail.map(|it| format!(": {it}")).unwrap_or_default();
+        let detail = detail.map_or_default(|it| format!(": {it}"));
         self.entry(&format!("{kind}: {}{detail}", key_name(key)), &json)
     }
 }

@@ -1,4 +1,8 @@
 //! Connection to Redis or a store. Calls are repeated while a shard has no leader or a rate limit holds.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -121,7 +121,7 @@ impl Backend {
             version: version.clone(),
             weight: *weight,
         };
-        let servers = before.map(|it| Arc::clone(&it.servers)).unwrap_or_default();
+        let servers = before.map_or_default(|it| Arc::clone(&it.servers));
         let members = upstream.servers.iter().map(member).collect();
         servers.with(|it| it.0.configure(policy, members, node.began.elapsed()));
         let (node, trial) = (Arc::clone(node), Shared::default());

@@ -85,7 +85,7 @@ impl Upload {
     }
 
     pub(crate) fn progress(&self) -> Progress {
-        self.0.as_ref().map(|it| it.with(|it| it.progress)).unwrap_or_default()
+        self.0.as_ref().map_or_default(|it| it.with(|it| it.progress))
     }
 }
 
@@ -123,7 +123,7 @@ impl HttpBody for Upload {
 
     fn size_hint(&self) -> SizeHint {
         self.0.as_ref().map_or(SizeHint::with_exact(0), |it| {
-            it.with(|it| it.body.as_ref().map(HttpBody::size_hint).unwrap_or_default())
+            it.with(|it| it.body.as_ref().map_or_default(HttpBody::size_hint))
         })
     }
 }

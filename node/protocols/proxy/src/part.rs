@@ -65,7 +65,7 @@ impl Part for Proxy {
         traffic::show_servers(node, &proxy);
         let (limited, secured) = (Arc::downgrade(&proxy), Arc::clone(&proxy));
         node.gateway.limit_foreign_paths(move || {
-            let backends = limited.upgrade().map(|it| it.all_backends()).unwrap_or_default();
+            let backends = limited.upgrade().map_or_default(|it| it.all_backends());
             let routes = backends.values().flat_map(|it| &it.upstream.routes);
             routes.map(|it| it.prefix().to_owned()).collect()
         });

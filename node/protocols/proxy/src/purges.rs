@@ -72,7 +72,7 @@ async fn history(client: &Client, stream: &StreamId, last: Offset) -> Vec<(Offse
         let page = page.inspect_err(|failure| {
             tracing::warn!(%failure, "reading the purge log failed; ignoring older shared cache entries");
         });
-        let items = page.map(|it| it.items).unwrap_or_default();
+        let items = page.map_or_default(|it| it.items);
         let Some((end, _)) = items.last() else { break };
         from = Offset(end.0 + 1);
         let items = items.iter().filter(|(at, _)| *at <= last);

@@ -358,7 +358,7 @@ fn store_table(stores: &[StoreView]) -> String {
             it.durability.clone(),
             usage(|it| it.keys.to_string()),
             usage(|it| bytes(it.memory_bytes)),
-            or_dash(&it.memory_bytes_max.map(bytes).unwrap_or_default()),
+            or_dash(&it.memory_bytes_max.map_or_default(bytes)),
             usage(hit_rate),
             or_dash(it.eviction.as_deref().unwrap_or_default()),
             usage(|it| it.evicted_keys.to_string()),

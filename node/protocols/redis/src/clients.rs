@@ -90,7 +90,7 @@ impl Connection {
     }
 
     pub(crate) fn client(&self, words: &[&[u8]]) -> Result<Reply, Error> {
-        let option = words.get(2).map(|it| it.to_ascii_lowercase()).unwrap_or_default();
+        let option = words.get(2).map_or_default(|it| it.to_ascii_lowercase());
         Ok(match (&*words[1].to_ascii_lowercase(), &*option, &words[2..]) {
             (b"id", _, []) => self.id.into(),
             (b"getname", _, []) => {

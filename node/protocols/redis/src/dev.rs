@@ -22,7 +22,7 @@ pub(crate) fn assign_ports(cluster: &mut DevCluster<'_>) -> Result<(), SettingEr
     if open_store.is_some() && listen.port() > 0 {
         cluster.hints.push(("key-value store", format!("redis-cli -p {}", listen.port())));
     }
-    let store = open_store.map(|it| it.to_string()).unwrap_or_default();
+    let store = open_store.map_or_default(|it| it.to_string());
     for variables in &mut cluster.variables {
         let second = cluster_port.map_or("\"\"".to_owned(), |it| it.to_string());
         let value = format!(

@@ -233,7 +233,7 @@ impl Lane {
     }
 
     fn finish(&mut self, Job { outcomes, reply, wait, .. }: Job) {
-        let marks = wait.map(|it| it.marks).unwrap_or_default();
+        let marks = wait.map_or_default(|it| it.marks);
         self.wake(&marks.into_iter().map(|mark| Signal { mark, count: 1 }).collect::<Vec<_>>());
         drop(reply.send(outcomes));
     }

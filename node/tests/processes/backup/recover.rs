@@ -68,7 +68,7 @@ fn the_newest_sound_copies_are_recovered_and_no_source_changes() {
     wait_until("it founds", || machines.folder.join("a/log").exists());
     drop(killed.unwrap());
     assert_refused(&machines, &line, "restore_cluster_exists");
-    assert!(before == ["early", "late"].map(|it| contents(&machines.folder.join(it))));
+    assert_eq!(before, ["early", "late"].map(|it| contents(&machines.folder.join(it))));
 
     machines.start("a");
     machines.check(&SIZES);

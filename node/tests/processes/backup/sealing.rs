@@ -36,7 +36,7 @@ fn credentials_are_migrated_locked_without_their_secret_and_mended_with_it() {
     assert_eq!(machines.json("credentials")["pending_shards"], json!([0, 1]));
     wait_until("the upgrade is finalized", || machines.roost("finalize"));
     let key = machines.json("keys create auditor --scope audit")["secret"].take();
-    assert!(locked(&machines).is_empty());
+    assert_eq!(locked(&machines), [""; 0]);
     issued.check_all_work(&machines);
     assert_eq!(issued.found_in(&back_up(&machines, "sealed")), [false; 5]);
 

@@ -133,7 +133,7 @@ impl Device {
             || options.share.is_some_and(|it| Some(it) != state.share)
         {
             let State { owner, root, share, .. } = state;
-            let share = share.map(|it| format!(" in the share {it}")).unwrap_or_default();
+            let share = share.map_or_default(|it| format!(" in the share {it}"));
             return Err(SyncError::Setup(format!(
                 "the folder belongs to {root}{share} of the account {owner}; use another one"
             )));

@@ -158,7 +158,7 @@ impl Discarded {
         if found.is_none() && !folder.is_root() {
             fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).map_err(at(&file))?;
         }
-        let path = found.map(|it| it.path.clone()).unwrap_or_default().join(name);
+        let path = found.map_or_default(|it| it.path.clone()).join(name);
         let mut copies = (1..=u32::MAX).map(|it| path.clone()?.conflicted(world::now(), it));
         let free = copies.find(|it| !it.as_ref().is_ok_and(|it| scan.file(it).exists()));
         let copy =

@@ -312,7 +312,7 @@ pub(crate) fn item_of(path: &DrivePath, found: &Metadata) -> Item {
         id: Some(identity(found)),
         is_id_reused: found.created().is_err(),
         size: if found.is_file() { found.len() } else { 0 },
-        modified_at: Time(0) + found.modified().map(since_1970).unwrap_or_default(),
+        modified_at: Time(0) + found.modified().map_or_default(since_1970),
         mode: Some(FileMode::new(found.mode() & MODE_BITS)),
         ..Item::default()
     }
@@ -321,7 +321,7 @@ pub(crate) fn item_of(path: &DrivePath, found: &Metadata) -> Item {
 /// What a file keeps when it is moved. Inodes are used again, so it takes the time of creation too, or else that of the last write.
 pub(crate) fn identity(file: &Metadata) -> Id {
     let time = file.created().ok().or_else(|| file.modified().ok().filter(|_| file.is_file()));
-    Id(time.map(since_1970).unwrap_or_default().as_nanos() << 64 | u128::from(file.ino()))
+    Id(time.map_or_default(since_1970).as_nanos() << 64 | u128::from(file.ino()))
 }
 
 pub(crate) fn since_1970(time: SystemTime) -> Duration {

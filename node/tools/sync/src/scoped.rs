@@ -117,7 +117,7 @@ impl Device {
     /// Completes the summary with the notes about the rest of the tree, and keeps what the next run has to look at again.
     pub(crate) fn carry_over(&mut self, mut unsettled: Scope) {
         let Self { outside, summary, scope, .. } = self;
-        let key_of = |path: &str| path.parse::<DrivePath>().map(|it| key(&it)).unwrap_or_default();
+        let key_of = |path: &str| path.parse::<DrivePath>().map_or_default(|it| key(&it));
         let is_outside = |path: &str| !scope.touches(&key_of(path));
         summary
             .skipped

@@ -117,9 +117,7 @@ impl Watch {
                     // What is ignored starts no run, but the next one may have to name it.
                     let ignored = path.as_ref().and_then(|it| ignored_at(it, &current.borrow()));
                     is_wanted |= ignored.is_none();
-                    events
-                        .scope
-                        .add(&ignored.as_ref().or(path.as_ref()).map(key).unwrap_or_default());
+                    events.scope.add(&ignored.as_ref().or(path.as_ref()).map_or_default(key));
                 }
             });
             if !is_wanted {
@@ -173,7 +171,7 @@ impl Watch {
         let active = self.notifier.watched_paths().into_iter().flatten();
         let active: BTreeSet<_> = active.map(|it| it.path).collect();
         for folder in folders.iter().filter(|it| !active.contains(&it.0)) {
-            scope.add(&relative(&folder.0, &self.root).as_ref().map(key).unwrap_or_default());
+            scope.add(&relative(&folder.0, &self.root).as_ref().map_or_default(key));
             if let Err(error) = self.notifier.watch(&folder.0, RecursiveMode::Recursive) {
                 self.events.send_modify(|it| it.has_gaps |= folder.0.exists());
                 if !self.folders.contains(folder) {

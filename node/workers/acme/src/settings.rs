@@ -1,4 +1,8 @@
 //! Settings: the section `[acme]`, and the tables `[[certificates]]`. `config/roost.toml` explains them.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

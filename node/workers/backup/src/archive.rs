@@ -305,7 +305,8 @@ impl Archive {
 
     async fn decode(&self, path: &Path, stored: Bytes) -> Result<Vec<Record>, Problem> {
         let packed = async { whole(self.decrypt(single(stored)).await?).await };
-        let chunk = packed.await.ok().and_then(|it| lz4_flex::decompress_size_prepended(&it).ok());
+        let chunk =
+            packed.await.ok().and_then(|it| lz4_flex::block::decompress_size_prepended(&it).ok());
         chunk.and_then(|it| records(it.into())).ok_or_else(|| self.damaged(path))
     }
 

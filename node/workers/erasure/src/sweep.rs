@@ -229,7 +229,7 @@ pub(crate) fn own_events(client: &Client) -> impl Iterator<Item = &'static str> 
 fn excerpt_of(json: &str) -> Option<(UserId, String)> {
     let value: Value = serde_json::from_str(json).ok()?;
     let excerpt = value.get("notice").unwrap_or(&value)["excerpt"].as_str()?;
-    Some((user_of(json)?, excerpt.to_owned())).filter(|_| !excerpt.is_empty())
+    (!excerpt.is_empty()).then_some((user_of(json)?, excerpt.to_owned()))
 }
 
 /// A letter without text stays: it may be a step of the deletion itself, which the operator has to send again.

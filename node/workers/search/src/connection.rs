@@ -1,6 +1,10 @@
 //! HTTP client of an external engine: its addresses, credentials and errors.
 //!
 //! Like S3, the engine is reached by `reqwest`: `outbound` neither trusts the system's authorities nor reads a password in a URL.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::time::Duration;
 use std::{fs, io};

@@ -46,8 +46,7 @@ mod tests {
             ("https://[::ffff:10.0.0.1]/a", "special address"),
         ];
         for (text, expected) in cases {
-            let why =
-                read_endpoint(&guard, text).err().map(|it| it.to_string()).unwrap_or_default();
+            let why = read_endpoint(&guard, text).err().map_or_default(|it| it.to_string());
             assert!(
                 why.ends_with(expected) && why.is_empty() == expected.is_empty(),
                 "{text}: {why}"

@@ -166,7 +166,7 @@ impl Fcm {
     /// None if the access token is refused.
     fn judge(&self, answer: &Answer) -> Option<Result<Sent, NotSent>> {
         let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
-        let details = body["error"]["details"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let details = body["error"]["details"].as_array().map_or_default(Vec::as_slice);
         let code = details.iter().find_map(|it| it["errorCode"].as_str()).unwrap_or_default();
         Some(match (answer.status.as_u16(), code) {
             (200, _) => {

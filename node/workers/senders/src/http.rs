@@ -73,7 +73,7 @@ impl Http {
             let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
             Ok::<_, hyper_util::client::legacy::Error>((
                 head,
-                body.map(Collected::to_bytes).unwrap_or_default(),
+                body.map_or_default(Collected::to_bytes),
             ))
         };
         match timeout(self.ports.deadline, exchange).await {

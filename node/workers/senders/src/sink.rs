@@ -1,4 +1,8 @@
 //! Service on this machine that takes requests over HTTP/1.1, HTTP/2 and TLS: tests and benchmarks send to it.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};

@@ -1,4 +1,8 @@
 //! Connections to a mail relay, by `lettre`, and what its errors mean.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::error::Error as _;
 use std::{io, iter};
@@ -75,7 +79,7 @@ impl Endpoint {
 impl From<Error> for SmtpError {
     fn from(error: Error) -> Self {
         if let Some(code) = error.status() {
-            let text = error.source().map(ToString::to_string).unwrap_or_default();
+            let text = error.source().map_or_default(ToString::to_string);
             return Self::Refused { code: code.into(), text };
         }
         let mut causes = iter::successors(error.source(), |it| (*it).source());

@@ -248,7 +248,7 @@ impl Writer<'_> {
     fn body(&mut self, author: User, other: Option<User>) -> ((Text, Option<User>), String) {
         let mentioned = other.filter(|it| *it != author && !self.facts.is_blocked(author, *it));
         let next = self.text();
-        let mention = mentioned.map(|it| format!(" @{}", handle(it))).unwrap_or_default();
+        let mention = mentioned.map_or_default(|it| format!(" @{}", handle(it)));
         ((next, mentioned), text(next) + &mention)
     }
 }

@@ -134,7 +134,7 @@ impl Site {
         asked: &Request,
         chance: &mut Rng,
     ) -> Result<Value, String> {
-        let token = self.accounts.borrow().get(user).map(|it| it.1.clone()).unwrap_or_default();
+        let token = self.accounts.borrow().get(user).map_or_default(|it| it.1.clone());
         let key = format!("privacy-{}", self.keys.replace(self.keys.get() + 1));
         let mut first = None;
         for _ in 0..ATTEMPTS_MAX {

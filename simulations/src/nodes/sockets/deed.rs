@@ -117,7 +117,7 @@ impl Deed {
             }
             Self::Unfollow { user, .. } => ("DELETE", format!("/v1/me/following/{user}"), None),
             Self::Page { cursor } => {
-                let more = cursor.as_ref().map(|it| format!("&cursor={it}")).unwrap_or_default();
+                let more = cursor.as_ref().map_or_default(|it| format!("&cursor={it}"));
                 ("GET", format!("/v1/me/feed?limit={PAGE_ITEMS}{more}"), None)
             }
         }

@@ -13,7 +13,7 @@ pub async fn request(
     token: &str,
     key: &str,
 ) -> Outcome {
-    let body = body.map(|it| it.to_string()).unwrap_or_default();
+    let body = body.map_or_default(|it| it.to_string());
     let mut head = vec![format!("{method} {path} HTTP/1.1"), "host: roost".to_owned()];
     head.push("connection: close".to_owned());
     if !token.is_empty() {

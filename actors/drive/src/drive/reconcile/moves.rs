@@ -262,6 +262,6 @@ impl<'a> Moves<'a> {
 
     /// The path of a key that a side has, or of the root.
     fn path(&self, side: Side, key: &str) -> DrivePath {
-        self.matching.sides.trees[side].get(key).map(|it| it.path.clone()).unwrap_or_default()
+        self.matching.sides.trees[side].get(key).map_or_default(|it| it.path.clone())
     }
 }

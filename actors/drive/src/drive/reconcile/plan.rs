@@ -222,11 +222,7 @@ impl Base {
         let step = match (source.map(Item::is_file), target.map(Item::is_file)) {
             (Some(true), None | Some(true)) => {
                 let agreed = self.items.get(key).filter(|it| it.content.is_some());
-                Step::Write(Attributes::written(
-                    side,
-                    items,
-                    agreed.map(|it| it.seen).unwrap_or_default(),
-                ))
+                Step::Write(Attributes::written(side, items, agreed.map_or_default(|it| it.seen)))
             }
             (Some(false), None) => Step::MakeFolder,
             _ => Step::Delete,

@@ -60,7 +60,7 @@ pub(super) fn search(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 
     let count = options.count.unwrap_or(usize::MAX);
     let enough = if options.takes_any { count } else { usize::MAX };
-    let mut places = set.map(|it| find(tx, &it, shape, centre, enough)).unwrap_or_default();
+    let mut places = set.map_or_default(|it| find(tx, &it, shape, centre, enough));
     match options.order.or((count < enough).then_some(Order::Up)) {
         Some(Order::Up) => places.sort_by(|one, other| one.meters.total_cmp(&other.meters)),
         Some(Order::Down) => places.sort_by(|one, other| other.meters.total_cmp(&one.meters)),

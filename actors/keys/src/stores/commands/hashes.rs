@@ -49,7 +49,7 @@ pub(super) fn value_length(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 /// `HGETALL`, `HKEYS` and `HVALS`.
 pub(super) fn list(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let hash = tx.collection(args.take()?, Type::Hash)?;
-    let fields = hash.map(|it| tx.members(&it)).unwrap_or_default().into_iter();
+    let fields = hash.map_or_default(|it| tx.members(&it)).into_iter();
     Ok(match args.name {
         "hkeys" => Reply::array(fields.map(|it| it.name)),
         "hvals" => Reply::array(fields.map(|it| tx.load(&it.element.value))),
@@ -133,8 +133,7 @@ pub(super) fn random(
     let with = with.filter(|it| args.flag(it.0));
     args.end()?;
     let collection = tx.collection(key, kind)?;
-    let mut members =
-        collection.map(|it| tx.random_members(&it, count.unwrap_or(1))).unwrap_or_default();
+    let mut members = collection.map_or_default(|it| tx.random_members(&it, count.unwrap_or(1)));
     Ok(match count {
         Some(_) => show_members(tx, members, with.map(|it| it.1)),
         None => members.pop().map(|it| it.name).into(),

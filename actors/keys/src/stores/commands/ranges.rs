@@ -160,7 +160,7 @@ pub(super) fn range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     });
 
     let set = tx.collection(key, Type::SortedSet)?;
-    let members = set.map(|it| range.read(tx, &it, order, limit)).unwrap_or_default();
+    let members = set.map_or_default(|it| range.read(tx, &it, order, limit));
     let Some(target) = target else {
         return Ok(show_members(tx, members, with_scores.then_some(show_score)));
     };

@@ -190,8 +190,7 @@ pub(super) fn pop(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (key, count) = (args.take()?, args.pop_count()?);
     args.end()?;
     let set = tx.open(key, Type::SortedSet)?;
-    let popped =
-        set.map(|it| pop_from(tx, it, end_of(args), count.unwrap_or(1))).unwrap_or_default();
+    let popped = set.map_or_default(|it| pop_from(tx, it, end_of(args), count.unwrap_or(1)));
     Ok(match count {
         Some(_) => show_members(tx, popped, Some(show_score)),
         None => Reply::array(popped.into_iter().flat_map(pair)),

@@ -95,7 +95,7 @@ pub(super) fn entries_after(
     count: usize,
 ) -> Vec<StreamEntry> {
     let ids = (id < stream.high).then(|| (Position(id.0 + 1), stream.high));
-    ids.map(|it| entries(tx, stream, it, Order::Up, count)).unwrap_or_default()
+    ids.map_or_default(|it| entries(tx, stream, it, Order::Up, count))
 }
 
 /// The first or the last entry.

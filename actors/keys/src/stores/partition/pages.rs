@@ -137,7 +137,7 @@ impl Tx<'_> {
                 self.insert_pages(pages, first, &segment);
                 old = self.piece(pages, at);
             }
-            let (old, mut page) = (old.map(|it| it.1).unwrap_or_default(), [0; PAGE_BYTES]);
+            let (old, mut page) = (old.map_or_default(|it| it.1), [0; PAGE_BYTES]);
             copy_overlap((at, &old.inline.0), (at, &mut page));
             copy_overlap((start, bytes), (at, &mut page));
             self.replace_piece(pages, at, old, trimmed(&page));

@@ -162,8 +162,8 @@ impl Tx<'_> {
     fn prefetch_keys(&self, unit: &Unit, mut calls: &[u8]) {
         let space = self.head.database(unit.database % DATABASES).space;
         let calls = std::iter::from_fn(|| split_call(&mut calls));
-        let names = calls
-            .flat_map(|words| Command::of(&words).map(|it| it.keys_of(&words)).unwrap_or_default());
+        let names =
+            calls.flat_map(|words| Command::of(&words).map_or_default(|it| it.keys_of(&words)));
         self.view().prefetch::<Keys>(names.map(|it| Raw::of(space).with(short(it))));
     }
 

@@ -2,6 +2,10 @@
 //!
 //! Only a background task connects, so no request waits for that. The `ConnectionManager` of the crate would keep a
 //! connection on which nothing is answered, and does not try again after a refused password.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,8 @@
 //! A WebSocket to a node, as all benches open it.
+#![expect(
+    deprecated,
+    reason = "the provider of rustls is ring, which has no post-quantum key exchange"
+)]
 
 use std::path::Path;
 use std::sync::Arc;

@@ -118,7 +118,7 @@ impl Archive {
             if let Some((_, stamp)) = unless_damaged(self.get(&object.path()).await)? {
                 (0, stamp)
             } else {
-                let packed = single(lz4_flex::compress_prepend_size(chunk).into());
+                let packed = single(lz4_flex::block::compress_prepend_size(chunk).into());
                 let stored = whole(self.writer.recipients.encrypt(packed)).await;
                 let stored = stored.map_err(|it| self.failed(it))?;
                 (stored.len() as u64, self.put(&object.path(), stored).await?)

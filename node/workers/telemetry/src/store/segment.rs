@@ -61,7 +61,7 @@ pub(super) struct Block {
 impl Block {
     /// A block whose first ordinal is still to be set.
     pub(super) fn new(batch: &[u8], Accepted { count, earliest, latest, .. }: Accepted) -> Self {
-        let body = Bytes::from(lz4_flex::compress_prepend_size(batch));
+        let body = Bytes::from(lz4_flex::block::compress_prepend_size(batch));
         Self { first: 0, count, earliest, latest, checksum: crc32c::crc32c(&body).into(), body }
     }
 
@@ -76,7 +76,7 @@ impl Block {
         if u64::from(crc32c::crc32c(&self.body)) != self.checksum {
             return Err(io::Error::other("a block has a wrong checksum"));
         }
-        lz4_flex::decompress_size_prepended(&self.body).map_err(io::Error::other)
+        lz4_flex::block::decompress_size_prepended(&self.body).map_err(io::Error::other)
     }
 }
 
