@@ -90,6 +90,11 @@ impl DrivePath {
         fits.then(|| Self(names.flat_map(|it| ["/", it]).collect()))
     }
 
+    /// Whether it is the same path in the same letter case. Unicode forms make no difference.
+    pub fn is_spelled_as(&self, other: &Self) -> bool {
+        self == other || self.as_str().nfc().eq(other.as_str().nfc())
+    }
+
     /// The path of the `number`th conflicted copy of a day, counted from 1.
     ///
     /// # Errors

@@ -419,6 +419,17 @@ async fn only_the_user_of_a_device_releases_what_it_ignores() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn another_letter_case_of_a_folder_releases_nothing() {
+    let rig = rig().await;
+    let (home, _) = Home::new("respelled", &rig).await;
+    home.does(
+        "echo /P/key >a/.roostignore; mkdir a/P; touch a/P/key a/P/x; run a b
+        mv b/P b/p; run b a a b; is 'key x' ls a/p; is x ls b/p",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_watch_keeps_a_removed_pattern_until_that_is_accepted() {
     let rig = rig().await;
     let (home, _) = Home::new("accepted", &rig).await;

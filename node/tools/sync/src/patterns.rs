@@ -167,16 +167,18 @@ impl Patterns {
     }
 
     fn note_origin(&mut self, folder: &DrivePath, origin: &DrivePath) -> Result<(), SyncError> {
-        let (own, old) = (key(folder), key(origin));
-        if own == old || self.is_accepting {
+        // Keys ignore the letter case, and patterns do not.
+        if folder.is_spelled_as(origin) || self.is_accepting {
             return Ok(());
         }
-        let known: Vec<_> = self.earlier_paths(folder).map(|it| key(&it)).collect();
+        let known: Vec<_> = self.earlier_paths(folder).collect();
+        let is_known =
+            |path: &DrivePath| known.iter().chain([folder]).any(|it| it.is_spelled_as(path));
         let mut new: Vec<_> = self.earlier_paths(origin).chain([origin.clone()]).collect();
-        new.retain(|it| key(it) != own && !known.contains(&key(it)) && self.has_patterns_at(it));
+        new.retain(|it| !is_known(it) && self.has_patterns_at(it));
         if !new.is_empty() {
             check_changes(known.len() + new.len())?;
-            self.folders.entry(own).or_default().origins.extend(new);
+            self.folders.entry(key(folder)).or_default().origins.extend(new);
             self.is_changed = true;
         }
         Ok(())
@@ -446,6 +448,7 @@ mod tests {
             // Moves.
             ("/:/p/key | /q</p", "/q/key", Retained("/p/key")),
             ("/:/p/key | /q</p", "/q/other", Unmatched),
+            ("/:/P/key | /p</P", "/p/key", Retained("/P/key")),
             ("/:/p/d/key | /q</p /e</q/d", "/e/key", Retained("/p/d/key")),
             ("/m:key | /e</m/e /m:", "/e/d/key", Retained("key")),
             ("/p:key | /q</p /q:", "/q/key", Retained("key")),

@@ -99,7 +99,9 @@ impl Device {
         let reaches_out = |Action { side, path, step }: &Action| {
             let key = key(path);
             let is_large = self.state.remote.get(&key).is_some_and(|it| it.size > NEW_BYTES_MAX);
-            step.destination().is_some_and(DrivePath::is_conflicted)
+            // A pattern may no longer fit a folder whose letter case changes.
+            let is_folder = scan.tree.get(&key).is_some_and(|it| !it.is_file());
+            step.destination().is_some_and(|it| is_folder || it.is_conflicted())
                 || path
                     .names()
                     .chain(step.destination().into_iter().flat_map(DrivePath::names))
