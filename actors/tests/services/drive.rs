@@ -341,6 +341,22 @@ fn a_pin_outlasts_its_revision_and_ends_with_a_confirmation_of_the_current_one()
 }
 
 #[test]
+fn a_batch_with_too_many_pins_is_refused() {
+    let (world, mut entries) = (&mut World::new(0), Vec::new());
+    for file in 0..36 {
+        let path = format!("/{file}");
+        webdav(world, &format!("put {path}"));
+        for secret in 1..=100 {
+            link(world, &path, secret);
+        }
+        entries.push(entry(world, &path)["entry"].take());
+    }
+    let refused = request(world, "POST pins", &json!({ "entries": entries }));
+    assert_eq!(refused, Err((422, "drive_batch_size")));
+    request(world, "POST pins", &json!({ "entries": entries[..5] })).unwrap();
+}
+
+#[test]
 fn a_drive_of_release_3_gets_modes_and_labels_once_it_is_finalized() {
     let world = &mut World::new(0);
     world.finalized = Release(3);

@@ -23,6 +23,9 @@ use crate::drive::tree::{Node, locate, rows_of};
 /// Most pins of a file.
 const PINS_MAX: usize = LINKS_MAX + MEMBERS_MAX;
 
+/// Effects after which a batch takes no further file. They are about 2,000 pins, half of the rows that a command may write.
+const BATCH_BYTES_MAX: usize = 250_000;
+
 /// Longest link of a notification, in bytes.
 const NOTICE_LINK_BYTES_MAX: usize = 300;
 
@@ -104,7 +107,10 @@ impl Handle<PinDriveFiles> for Drive {
     fn handle(&mut self, it: PinDriveFiles, cx: &mut Cx<'_>) -> Result<(), DriveError> {
         check_batch(it.entries.len(), COMMITTED_MAX)?;
         let scope = Scope::open(it.share, Role::Editor, cx)?;
-        for entry in it.entries {
+        for (done, entry) in it.entries.into_iter().enumerate() {
+            if cx.effects_bytes() > BATCH_BYTES_MAX {
+                return Err(DriveError::Batch { most: done as u64 });
+            }
             let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
             let node = scope.find_editable(&path, cx)?;
             self.check_locks(&scope, &path, Reach::Content, &[], cx)?;
