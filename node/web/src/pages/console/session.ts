@@ -46,6 +46,8 @@ export const movedAt = (shard: number) => memory.movedAt(shard);
 function show(news: Status) {
   const at = Date.now();
   heardAt = at;
+  // During an upgrade the socket may reach a node of release 4, which does not count them.
+  news.copies ??= { kept: 3, wanted: 3, is_short: false };
   const sample = {
     at,
     node: news.node,
