@@ -431,20 +431,31 @@ fn users_who_turned_the_reader_away_are_not_recommended() {
         request(world, caller, &format!("DELETE /v1/me/{list}/{}", user(other)), &json!({}))
             .unwrap();
     };
-    request(world, 3, "PUT /v1/me/profile", &json!({ "is_locked": true })).unwrap();
+    let lock = |world: &mut World, is_locked: bool| {
+        request(world, 3, "PUT /v1/me/profile", &json!({ "is_locked": is_locked })).unwrap();
+    };
     for (author, body) in [(2, "removes"), (3, "rejects"), (4, "unfollowed")] {
         publish(world, author, body);
+    }
+    lock(world, true);
+    for author in 2..5 {
         put(world, 1, &format!("me/following/{}", user(author)));
     }
     end(world, 2, "followers", 1);
     end(world, 3, "follow-requests", 1);
     end(world, 1, "following", 4);
+    // The posts of a locked account count for nobody, which would hide the effect of the rejection.
+    assert_eq!(people(world, 4), ["user_2 new"]);
+    lock(world, false);
     assert_eq!(people(world, 1), ["user_4 new"]);
     assert_eq!(posts(world, 1), ["unfollowed new"]);
     assert_eq!(people(world, 4).len(), 2);
 
+    lock(world, true);
     put(world, 1, &format!("me/following/{}", user(3)));
     put(world, 3, &format!("me/follow-requests/{}", user(1)));
+    assert_eq!(posts(world, 1), ["unfollowed new"]);
+    lock(world, false);
     assert_eq!(posts(world, 1).len(), 2);
 }
 
