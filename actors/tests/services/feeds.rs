@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use actors::accounts::api::{Open, PasswordHash, UserId};
 use actors::feeds::api::{
-    BODY_DELIVERED_MAX, Backlog, FanOutId, FeedId, Page, PulledAuthors, Spread, SpreadError,
-    TASKS_MAX,
+    BODY_DELIVERED_MAX, Backlog, DeliverEdit, FanOutId, FeedId, ITEMS_MAX, Page, PulledAuthors,
+    Spread, SpreadError, TASKS_MAX,
 };
 use actors::follows::api::{Counts, FOLLOWING_MAX, Follow, FollowError, FollowerId, Unfollow};
 use actors::page::PageLimit;
 use actors::posts::api::{
     AddFollower, AuthorId, BODY_CHARS_MAX, Delete, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX,
-    PostId, Publish, PublishError, PullAboveFollowers, Pulled, RemoveFollower,
+    PostId, PublicFeed, Publish, PublishError, PullAboveFollowers, Pulled, RemoveFollower,
 };
 use entity::setting::Setting;
 use entity::{Caller, Id};
@@ -439,4 +439,27 @@ fn posts_are_found_under_their_author() {
     }
     let blank = world.call(&AuthorId(user(1)), &Publish { body: " ".into() });
     assert_eq!(blank, Err(PublishError::BodyBlank));
+}
+
+#[test]
+fn edits_push_no_post_out_of_a_feed() {
+    let world = &mut world(0, 1..4);
+    world.set::<PublicFeed>(1);
+    follow(world, 3, 1);
+    follow(world, 3, 2);
+    world.settle();
+    let [other, edited] = [1, 2].map(|author| {
+        let post = publish(world, author);
+        world.pass(Duration::from_secs(1));
+        post
+    });
+    for feed in [FeedId::PUBLIC, FeedId(user(3))] {
+        for _ in 0..ITEMS_MAX {
+            let Ok(()) = world.call(&feed, &DeliverEdit { author: user(2), post: edited });
+        }
+    }
+    world.settle();
+    let public = world.request(&Caller::Anyone, "GET /v1/public/posts", "{}").unwrap();
+    assert_eq!(posts(&public), [edited, other]);
+    assert_eq!(read_all(world, 3, 20, |_| ()), [edited, other]);
 }

@@ -18,6 +18,9 @@ use crate::posts::api::PostId;
 /// Items read at once: mostly a page is full after the first of them.
 pub(super) const READ_ITEMS: usize = 101;
 
+/// Most edits among the latest [`READ_ITEMS`] items of the public feed.
+const PUBLIC_EDITS_MAX: usize = 75;
+
 /// A feed. Nearly all of it is in its tables.
 #[data(version = 2, release = 2, previous = FeedV1)]
 #[derive(Default)]
@@ -195,7 +198,7 @@ impl Handle<Withdraw> for Feed {
 impl Handle<DeliverEdit> for Feed {
     fn handle(&mut self, edit: DeliverEdit, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let DeliverEdit { author, post } = edit;
-        if !self.hides(author, cx) {
+        if !self.hides(author, cx) && has_room_for_edit(cx) {
             let offset = cx.append::<Pushed>(&FeedItem::Edited { author, post });
             note_arrival(offset, cx);
         }
@@ -257,6 +260,16 @@ impl FeedItem {
             Self::Withdrawn { .. } | Self::Edited { .. } => None,
         }
     }
+}
+
+/// Whether the feed takes another edit. The public feed has only the posts of its stream, so edits must not displace them
+/// all. A user's feed gets older posts from their authors.
+fn has_room_for_edit(view: &Context<'_, Feed>) -> bool {
+    if view.key() != FeedId::PUBLIC {
+        return true;
+    }
+    let latest = view.read_back::<Pushed>(Offset::MAX, READ_ITEMS);
+    latest.iter().filter(|it| matches!(it.1, FeedItem::Edited { .. })).count() < PUBLIC_EDITS_MAX
 }
 
 /// Reads items backwards, in steps of [`READ_ITEMS`], only as far as they are taken.
