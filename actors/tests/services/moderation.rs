@@ -206,6 +206,22 @@ fn a_suspended_account_keeps_its_case_while_that_has_evidence() {
 }
 
 #[test]
+fn a_conversation_that_its_owner_has_cleared_keeps_its_evidence() {
+    let mut site = Site::new(1);
+    let new = json!({ "name": "Rude.", "invited": [BEN] });
+    let group = site.must(ANN, "POST /v1/conversations", &new)["conversation"].take();
+    site.world.settle();
+    site.subject = json!({ "conversation": group });
+    site.report().unwrap();
+    let rename = format!("PATCH /v1/conversations/{}", group.as_str().unwrap());
+    site.must(ANN, &rename, &json!({ "name": "…" }));
+    for _ in 0..2 {
+        site.must(MIA, ACTIONS, &json!({ "action": "take_down", "subject": site.subject }));
+        assert_eq!(site.closed()[0]["evidence"][0]["content"]["texts"], json!(["Rude."]));
+    }
+}
+
+#[test]
 fn a_file_is_for_its_owner_until_it_is_attached() {
     let (mut site, file) = (Site::new(1), FileId(Id(5)));
     let add = AddFile { file, name: "a.txt".to_owned(), content_type: String::new(), bytes: 1 };

@@ -1,13 +1,14 @@
 //! Operation that takes an action on a subject.
 
 use base::accounts::api::{ReadStanding, Standing, UserId};
+use base::page::PageLimit;
 use base::waiting::poll;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::moderation::access::{authorize, authorize_finalized, problems};
 use crate::moderation::api::{
-    ActionError, COMMENT_CHARS_MAX, DeskId, FileRef, ModerationAction, ReadEvidence, ReportSubject,
-    TakeAction,
+    ActionError, COMMENT_CHARS_MAX, CaseState, DeskId, FileRef, ModerationAction, PageCases,
+    ReadEvidence, ReportSubject, TakeAction,
 };
 use crate::moderation::inspect::{inspect, is_taken_down};
 
@@ -91,6 +92,7 @@ impl Moderate {
         if is_take_down
             && content.is_taken_down
             && matches!(self.subject, ReportSubject::Conversation(_))
+            && !may_have_open_evidence(self.subject, cx)?
         {
             // The desk keeps no record of a reset, so it would log the repeat.
             return Self { action: ModerationAction::Dismiss, ..self.clone() }.take(
@@ -119,6 +121,19 @@ impl Moderate {
         let Self { action, subject, note } = self.clone();
         Ok(cx.call(&DeskId::ONLY, &TakeAction { action, subject, owner, files, note })??)
     }
+}
+
+/// Whether a subject has a copy that belongs to none of the latest closed cases. A dismissal might erase that.
+fn may_have_open_evidence(subject: ReportSubject, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    let asked = ReadEvidence { subject, is_rest: false };
+    let Some(Ok(evidence)) = cx.if_supported(|cx| cx.ask(&DeskId::ONLY, &asked))? else {
+        return Ok(false);
+    };
+    let page = PageCases { state: CaseState::TakenDown, cursor: None, limit: PageLimit::default() };
+    let cases = cx.ask(&DeskId::ONLY, &page)??.cases;
+    let reports = cases.into_iter().filter(|it| it.subject == subject).flat_map(|it| it.reports);
+    let closed: Vec<_> = reports.map(|it| it.created_at).collect();
+    Ok(evidence.items.iter().any(|it| !closed.contains(&it.created_at)))
 }
 
 /// Waits until the messages of the desk have been handled.
