@@ -155,12 +155,32 @@ impl Site {
         }
     }
 
-    async fn events(&self) -> String {
-        let mut logs = String::new();
+    /// How many events of the logs have all these words.
+    async fn count_events(&self, words: &[&str]) -> usize {
+        let mut events = Vec::new();
         for shard in 0..4 {
-            logs += self.lake.operate(&format!("GET shards/{shard}/events"), NONE).await.text();
+            let mut after = json!(0);
+            while !after.is_null() {
+                let line = format!("GET shards/{shard}/events?after={after}");
+                let mut page = self.lake.operate(&line, NONE).await.json();
+                let items = page["events"].as_array().expect("a list");
+                events.extend(items.iter().map(Value::to_string));
+                after = page["next"].take();
+            }
         }
-        logs
+        events.iter().filter(|it| words.iter().all(|word| it.contains(word))).count()
+    }
+
+    /// The whole answer to a `GET`, also if it is an archive and no text.
+    async fn read(&self, path: &str, token: &str) -> String {
+        let request = format!(
+            "GET {path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\nConnection: close\r\n\r\n"
+        );
+        let mut stream = TcpStream::connect(self.lake.rig.address).await.expect("it listens");
+        stream.write_all(request.as_bytes()).await.expect("it reads");
+        let mut bytes = Vec::new();
+        stream.read_to_end(&mut bytes).await.expect("it answers");
+        String::from_utf8_lossy(&bytes).into_owned()
     }
 
     /// Where the marker is. With endings, only such paths are read.
@@ -177,10 +197,7 @@ impl Site {
                 vec![&self.ann.token, &self.ben.token]
             };
             for token in tokens {
-                let answer = rig.exchange(format!(
-                    "GET {path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\nConnection: close\r\n\r\n"
-                ));
-                let answer = answer.await;
+                let answer = self.read(&path, token).await;
                 assert!(!answer.starts_with("HTTP/1.1 429"), "{path}: {answer}");
                 found.extend(answer.contains(MARKER).then(|| path.clone()));
             }
@@ -203,7 +220,7 @@ impl Site {
 
     async fn until_nowhere(&self) {
         // The logs come last, and reading all routes takes seconds.
-        until("the events are erased", async || !self.events().await.contains(MARKER)).await;
+        until("the events are erased", async || self.count_events(&[MARKER]).await == 0).await;
         until("the marker is gone", async || matching(self.places(&[]).await, Vec::is_empty)).await;
     }
 }
@@ -239,7 +256,7 @@ async fn a_deleted_text_and_a_deleted_account_are_found_nowhere() {
         site.send(&site.ann, &line, NONE).await;
     }
     site.until_nowhere().await;
-    assert_eq!(site.events().await.matches("mended").count(), 1);
+    assert_eq!(site.count_events(&["chat.written", "mended"]).await, 1);
 
     site.write_texts().await;
     site.write_the_rest().await;
@@ -248,5 +265,5 @@ async fn a_deleted_text_and_a_deleted_account_are_found_nowhere() {
     site.lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
     site.lake.upkeep().await;
     site.until_nowhere().await;
-    assert_eq!(site.events().await.matches("lasting").count(), 2);
+    assert_eq!(site.count_events(&["posts.published", "lasting"]).await, 2);
 }
