@@ -162,7 +162,8 @@ impl<'a> Restorer<'a> {
             for lost in lost_ends(&archive).await? {
                 tracing::warn!(manifest = %lost.path(), "backup_damaged: the target has lost the last backups of a chain");
             }
-            let Verified { moment, deletions, .. } = match self.verified(&archive, at).await {
+            let verified = self.verified(&archive, at, undoes_deletions).await;
+            let Verified { moment, deletions, .. } = match verified {
                 Err(it) if it.class == DAMAGED => return Err(with_alternative(&archive, at, it).await),
                 verified => verified?,
             };
@@ -206,7 +207,8 @@ impl<'a> Restorer<'a> {
             let have_started = rosters
                 .wait_for(|it| it.cluster.incarnation > 0 && it.starts.len() == it.nodes.len());
             have_started.await.map(drop).map_err(unavailable)?;
-            let verified = self.verified(&archive, restoring.at).await?;
+            let verified =
+                self.verified(&archive, restoring.at, restoring.undoes_deletions).await?;
             if restoring.is_paused {
                 let pause = SetPause { is_paused: true };
                 let set = async || meta::once(client.router(), "pause", &pause).await;
@@ -247,7 +249,7 @@ impl<'a> Restorer<'a> {
     ) -> Result<(), Problem> {
         let import = async |archive: Archive| {
             let Verified { moment, blobs, deletions, .. } =
-                self.verified(&archive, restoring.at).await?;
+                self.verified(&archive, restoring.at, restoring.undoes_deletions).await?;
             if let Some(BlobSource { store, .. }) = source {
                 let progress = Progress::new(self.report, "restoring blobs", blobs.len());
                 let copies =
@@ -358,7 +360,12 @@ impl<'a> Restorer<'a> {
         Ok(Archive::read(&self.settings.place(target), identity)?.with_secret(self.secret))
     }
 
-    async fn verified(&self, archive: &Archive, at: Time) -> Result<&Verified, Problem> {
+    async fn verified(
+        &self,
+        archive: &Archive,
+        at: Time,
+        undoes_deletions: bool,
+    ) -> Result<&Verified, Problem> {
         let verify = async || {
             let moment = Moment::open(archive, at).await?;
             let cluster = &moment.manifest.cluster;
@@ -396,9 +403,8 @@ impl<'a> Restorer<'a> {
                     from.0, to.0
                 ))
             })?;
-            let are_repeated = self.request.is_some_and(|it| !it.undoes_deletions);
             let deletions =
-                LaterDeletions::find(archive, &moment, are_repeated, self.report).await?;
+                LaterDeletions::find(archive, &moment, !undoes_deletions, self.report).await?;
             Ok(Verified { moment, extras, cut, blobs, deletions })
         };
         self.verified.get_or_try_init(verify).await
