@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use super::node::Node;
 use super::progress::Progress;
 use crate::program::Program;
-use crate::{launch, ledger};
+use crate::{defaults, launch, ledger};
 
 /// Interval of lines about the progress, where there is no terminal for a bar.
 const LINE_PERIOD: Duration = Duration::from_secs(2);
@@ -69,7 +69,7 @@ impl Recover {
     /// # Errors
     ///
     /// A code and what to do. The folders are as they were.
-    pub async fn run(mut self, program: Program) -> Result<(), Box<dyn Error>> {
+    pub async fn run(mut self, mut program: Program) -> Result<(), Box<dyn Error>> {
         self.to = self.to.map(absolute);
         let node = self.node();
         let config = program.load(self.config.as_deref())?;
@@ -82,7 +82,10 @@ impl Recover {
             check_new(&node.config(&program)?, &sources)?;
         }
         sources.ledger = open_ledger(&config, &sources).await?;
-        self.back_up(&config, &sources).await?;
+        // The backup is encrypted like those of the old cluster.
+        program.is_production = true;
+        let safe = defaults::safe(&config, &program, sources.is_founded_safe())?;
+        self.back_up(safe.as_ref().unwrap_or(&config), &sources).await?;
         drop(sources);
         if let Some(node) = node {
             inherit_keys(&self.folders, &node.config(&program)?)?;

@@ -78,6 +78,11 @@ impl Sources {
         self.folders.iter().find_map(|it| it.stamp.as_ref()?.foundationdb.as_deref())
     }
 
+    /// Whether the cluster was founded with safe defaults.
+    pub fn is_founded_safe(&self) -> bool {
+        self.folders.iter().filter_map(|it| it.stamp.as_ref()).any(|it| it.is_founded_safe)
+    }
+
     /// Checks that a folder that is to be written lies outside of the sources. It need not exist.
     ///
     /// # Errors
