@@ -85,7 +85,7 @@ fn define(app: &App, plugins: &Contents) -> Result<Command, CompositionError> {
         if let Some(demo) = app.demo {
             dev = dev.mut_arg("demo", |it| it.hide(false).help(demo.help));
         }
-        let examples = dev.get_after_help().map(ToString::to_string).unwrap_or_default();
+        let examples = dev.get_after_help().map_or_default(ToString::to_string);
         dev.after_help(plugins.dev_help.iter().fold(examples, |all, it| all + "\n\n" + it))
     });
     Ok(ProgramName::of(&program, &plugins.nouns).in_help(program))

@@ -298,7 +298,7 @@ fn join_cluster(
     let line = Line { authority, node: number, disk, is_member, socket, addresses, answer };
     let quic = Arc::default();
     let connect = over_shared_quic(line, Arc::clone(&quic));
-    let founders = founding.as_ref().map(members).unwrap_or_default();
+    let founders = founding.as_ref().map_or_default(members);
     let running = Running::start(Plan {
         fdb,
         ..plan(config, number, name, founders, Arc::new(registry), connect)

@@ -259,7 +259,7 @@ async fn a_private_receiver_needs_the_setting() {
     assert_eq!(set(receiver.url.replace("127.0.0.1", "localhost")).await.status, 200);
     operate(&cluster, "test shop");
     assert!(logged(&cluster, "shop", "failed", 1).await.to_string().contains("allowed_networks"));
-    assert_eq!(receiver.at("200"), [serde_json::Value::Null; 0]);
+    assert_eq!(receiver.at("200"), [Value::Null; 0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -82,7 +82,7 @@ impl ParsedQuery {
         let parts = parts(text);
         let mut rest = &parts[..];
         while let Some(first) = rest.first() {
-            let is_joined = |it: &&[Part<'_>]| it[0].is_or() && it[1].goes_with(first);
+            let is_joined = |it: &&[Part<'_>; 2]| it[0].is_or() && it[1].goes_with(first);
             let count = 1 + 2 * rest[1..].as_chunks::<2>().0.iter().take_while(is_joined).count();
             let operands = rest[..count].iter().step_by(2);
             if count > 1 && first.filter().is_none() {

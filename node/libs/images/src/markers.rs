@@ -54,7 +54,7 @@ pub(crate) fn header(file: &[u8]) -> Option<Header> {
     let scanned = usize::from(*segments(file).find(|it| it.0 == SCAN)?.1.first()?);
     let frames = segments(file).filter(|it| matches!(it.0, 0xc0..=0xc3 | 0xc9..=0xcb | 0xf7));
     let headers = frames.filter_map(|(code, frame)| {
-        let components = frame.get(6..)?.chunks_exact(3);
+        let components = frame.get(6..)?.as_chunks::<3>().0.iter();
         let is_streamed = code <= EXTENDED && scanned == components.len();
         let blocks = components.map(|it| u64::from(it[1] >> 4) * u64::from(it[1] & 0x0f));
         let bits = (8 * blocks.clone().sum::<u64>()).checked_div(blocks.max()?)?;

@@ -73,7 +73,7 @@ impl<'a> Directory<'a> {
     }
 
     fn entry(&self, tag: u16) -> Option<&'a [u8]> {
-        let mut entries = self.entries.chunks_exact(ENTRY_BYTES);
+        let mut entries = self.entries.as_chunks::<ENTRY_BYTES>().0.iter().map(|it| &it[..]);
         entries.find(|it| ordered(self.file, it) == Some(tag.to_be_bytes()))
     }
 

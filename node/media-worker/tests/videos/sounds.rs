@@ -28,7 +28,7 @@ fn heard(file: &Path, stream: u32) -> Vec<usize> {
     let samples = decode(&clip.path, "-ac 1 -f s16le");
     let length: u32 = track.segments.iter().map(|it| it.ticks).sum();
     assert!((samples.len() / 2).abs_diff(length as usize) <= 1_024, "{length}");
-    let samples = samples.chunks_exact(2).map(|it| i16::from_le_bytes([it[0], it[1]]));
+    let samples = samples.as_chunks::<2>().0.iter().map(|it| i16::from_le_bytes([it[0], it[1]]));
     let before = RATE - usize::try_from(track.starts_at).unwrap();
     let (mut beeps, mut loud_at) = (Vec::new(), None);
     for (at, _) in samples.enumerate().filter(|(_, it)| it.unsigned_abs() > 4_000) {

@@ -58,17 +58,8 @@ fn tile(name: &str, colour: [u8; 4]) -> Option<(HevcConfig, Vec<Vec<u8>>)> {
     let starts: Vec<usize> = starts.chain([stream.len()]).collect();
     let units = starts.windows(2).map(|it| stream[it[0] + 3..it[1]].to_vec());
     let (nal_units, slices) = units.partition(|it| it[0] >> 1 >= 32);
-    let (profile_idc, level_idc, chroma_format, nal_length_size) = (1, 30, 1, 4);
-    let (bit_depth_luma, bit_depth_chroma) = (8, 8);
-    let config = HevcConfig {
-        profile_idc,
-        level_idc,
-        chroma_format,
-        bit_depth_luma,
-        bit_depth_chroma,
-        nal_length_size,
-        nal_units,
-    };
+    let (profile_idc, level_idc, chroma_format, bit_depth) = (1, 30, 1, 8);
+    let config = HevcConfig::new(profile_idc, level_idc, chroma_format, bit_depth, nal_units);
     Some((config, slices))
 }
 
@@ -105,8 +96,9 @@ fn a_cropped_picture_keeps_its_transparency() {
     let Some((config, slices)) = tile("colour.hevc", RED) else { return };
     let (grey, alpha) = tile("alpha.hevc", [100; 4]).unwrap();
     let mut file = HeifWriter::new();
-    let id = file
-        .add_image(&ImageSpec { crop: Some((33, 21)), ..ImageSpec::new(64, 64, config, &slices) });
+    let mut cropped = ImageSpec::new(64, 64, config, &slices);
+    cropped.crop = Some((33, 21));
+    let id = file.add_image(&cropped);
     file.add_alpha(id, &ImageSpec::new(64, 64, grey, &alpha));
     let clip = Clip::of_bytes("sticker.heic", &file.finish());
     Shown::of(&clip, StillFormat::Heif, (33, 21)).check(32, 20, [200, 90, 60, 100]);

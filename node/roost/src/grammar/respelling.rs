@@ -20,7 +20,7 @@ pub(crate) struct Respelling<'a> {
 impl Respelling<'_> {
     /// Defines the verb. It keeps the command's examples that begin with `example`, or else has its own.
     pub(super) fn define(&self, example: &str) -> Command {
-        let help = self.command.get_after_help().map(ToString::to_string).unwrap_or_default();
+        let help = self.command.get_after_help().map_or_default(ToString::to_string);
         let mut continues = false;
         let lines = help.lines().filter(|it| {
             let is_kept = continues || it.starts_with(example) || !it.starts_with("  ");

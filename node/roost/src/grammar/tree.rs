@@ -74,7 +74,7 @@ impl<'a> Tree<'a> {
         let shown = shown.into_values().filter(|it| !replaced.contains(it.get_name()));
         let shown = shown.map(|it| {
             let earlier = commands.find_subcommand(it.get_name());
-            let words = earlier.map(|earlier| unlisted(earlier, &it)).unwrap_or_default();
+            let words = earlier.map_or_default(|earlier| unlisted(earlier, &it));
             with_spellings(group_flags(it), &words)
         });
         let words: Vec<_> = replaced.iter().map(ToString::to_string).collect();
@@ -138,7 +138,7 @@ fn with_spellings(command: Command, words: &[String]) -> Command {
     if words.is_empty() {
         return command;
     }
-    let help = command.get_after_help().map(|it| format!("{it}\n\n")).unwrap_or_default();
+    let help = command.get_after_help().map_or_default(|it| format!("{it}\n\n"));
     command.after_help(format!("{help}Earlier spellings that still work: {}", words.join(", ")))
 }
 

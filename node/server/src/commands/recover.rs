@@ -196,7 +196,7 @@ fn describe(report: &SurveyReport) -> String {
         table.row(vec![
             it.shard.to_string(),
             (if it.is_missing { "MISSING" } else { "found" }).to_owned(),
-            or_dash(&it.last_write.map(|it| it.to_string()).unwrap_or_default()),
+            or_dash(&it.last_write.map_or_default(|it| it.to_string())),
             bytes(it.bytes),
             or_dash(it.source.as_deref().unwrap_or_default()),
             or_dash(&it.absent_replicas.join(", ")),
@@ -211,7 +211,7 @@ fn describe(report: &SurveyReport) -> String {
     }
     lines.extend(report.damage.iter().chain(&report.warnings).map(|it| escaped(it)));
     let absent = Some(report.absent_nodes.join(", ")).filter(|it| !it.is_empty());
-    let absent = absent.map(|it| format!(", without the folders of {it}")).unwrap_or_default();
+    let absent = absent.map_or_default(|it| format!(", without the folders of {it}"));
     format!("Cluster {}{absent}.\n\n{table}\n{}", escaped(&report.cluster), lines.join("\n"))
 }
 

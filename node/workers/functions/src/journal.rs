@@ -177,7 +177,7 @@ impl Journal {
             // Those of deleted functions go in the end.
             if all.len() > FUNCTIONS_MAX {
                 let oldest = all.iter().min_by_key(|it| it.1.front().map(|it| it.at));
-                all.remove(&oldest.map(|it| it.0.clone()).unwrap_or_default());
+                all.remove(&oldest.map_or_default(|it| it.0.clone()));
             }
             let calls = all.entry(function.to_owned()).or_default();
             calls.truncate(CALLS_MAX - 1);

@@ -306,7 +306,7 @@ mod tests {
     #[test]
     fn a_stalled_disk_fires_until_it_responds() {
         assert_eq!(firing(State::default(), ".s."), ["DiskStalled n2"]);
-        assert!(firing(State::default(), ".s. ...").is_empty());
+        assert_eq!(firing(State::default(), ".s. ..."), [""; 0]);
     }
 
     #[test]

@@ -151,7 +151,7 @@ impl AlertRule {
     /// Says in a sentence what is wrong with it.
     pub(crate) fn check(&self) -> Result<(), String> {
         check_text("summary", &self.summary)?;
-        let by = self.metric.as_ref().map(|it| it.by.as_slice()).unwrap_or_default();
+        let by = self.metric.as_ref().map_or_default(|it| it.by.as_slice());
         let is_free =
             |it: &String| is_name(it) && !by.contains(it) && !RESERVED.contains(&it.as_str());
         if self.labels.len() > LABELS_MAX || !self.labels.keys().all(is_free) {

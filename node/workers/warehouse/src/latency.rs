@@ -50,7 +50,7 @@ impl Latency {
     }
 
     fn counts(&self) -> Counts {
-        let families = self.gateway.upgrade().map(|it| it.metrics.gather()).unwrap_or_default();
+        let families = self.gateway.upgrade().map_or_default(|it| it.metrics.gather());
         let mut counts = Counts::new();
         let family = families.iter().find(|it| it.name() == HISTOGRAM);
         for metric in family.map_or(&[][..], |it| it.get_metric()) {

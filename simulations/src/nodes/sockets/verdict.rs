@@ -121,9 +121,9 @@ pub fn behind(sockets: &Sockets, truth: &Truth) -> Option<String> {
 pub fn judge(sockets: &Sockets, truth: &Truth) -> Result<(), String> {
     let (book, seen) = (sockets.book.borrow(), sockets.seen.borrow());
     let court = Court { book: &book, truth, posts: by_id(&book)? };
-    for user in 0..book.users.len() {
+    for (user, posts) in truth.posts[..book.users.len()].iter().enumerate() {
         court.feed(user).map_err(|what| format!("the feed of user {user}: {what}"))?;
-        let changes = truth.posts[user].iter().map(posted);
+        let changes = posts.iter().map(posted);
         court.whole(changes, user).map_err(|what| format!("posts of user {user}: {what}"))?;
     }
     behind(sockets, truth).map_or(Ok(()), Err)?;

@@ -66,10 +66,7 @@ fn read_lock(body: &[u8]) -> Result<(bool, String), Problem> {
     if !has("locktype", "write") || has("lockscope", "shared") == has("lockscope", "exclusive") {
         return Err(BAD_REQUEST.because("Ask for a write lock that is exclusive or shared."));
     }
-    Ok((
-        has("lockscope", "shared"),
-        xml::child(root, "owner").map(xml::standalone).unwrap_or_default(),
-    ))
+    Ok((has("lockscope", "shared"), xml::child(root, "owner").map_or_default(xml::standalone)))
 }
 
 /// A lock as an `activelock`.

@@ -219,7 +219,7 @@ impl Durable {
     /// Name of the case in figures.
     fn case(&self, wire: Wire, routing: Routing) -> String {
         let name = |it: Option<clap::builder::PossibleValue>| {
-            it.map(|it| it.get_name().to_owned()).unwrap_or_default()
+            it.map_or_default(|it| it.get_name().to_owned())
         };
         let (wire, to) = (wire.to_possible_value(), routing.to_possible_value());
         format!("{} {} {}", name(wire), name(to), self.in_flight)

@@ -224,5 +224,5 @@ fn call(cluster: &Cluster, method: Method, body: Option<serde_json::Value>) -> C
 
 /// Its name on the command line.
 fn name(it: &impl ValueEnum) -> String {
-    it.to_possible_value().map(|it| it.get_name().to_owned()).unwrap_or_default()
+    it.to_possible_value().map_or_default(|it| it.get_name().to_owned())
 }

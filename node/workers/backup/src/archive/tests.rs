@@ -117,11 +117,11 @@ async fn a_chain_that_was_cut_at_its_end_is_damaged_until_it_expires() {
     let remove = async |from, until| {
         archive.remove(&Object::Manifest { from: Time(from), until: Time(until) }).await.unwrap();
     };
-    assert!(damage().await.is_empty());
+    assert_eq!(damage().await, [""; 0]);
     remove(10, 11).await;
     assert_eq!(damage().await, ["backups/10/11"]);
     assert!(expire(&archive, Time(15)).await.unwrap());
-    assert!(damage().await.is_empty());
+    assert_eq!(damage().await, [""; 0]);
     for until in [31, 30] {
         remove(30, until).await;
         assert_eq!(damage().await, ["backups/30/31"]);

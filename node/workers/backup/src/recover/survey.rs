@@ -182,7 +182,7 @@ impl<'a> Survey<'a> {
 
     async fn find_blobs(&mut self) -> Result<(), Problem> {
         for shard in self.recovery.shards() {
-            let mut keys = self.scan(shard).map(|it| it.blob_keys.clone()).unwrap_or_default();
+            let mut keys = self.scan(shard).map_or_default(|it| it.blob_keys.clone());
             note_blobs(&mut keys, &self.recovery.additions(shard));
             let takes = self.recovery.filter(shard);
             self.blobs.extend(keys.iter().filter(|it| takes(it)).filter_map(|it| blob_of(it)));

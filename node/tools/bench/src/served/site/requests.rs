@@ -179,7 +179,7 @@ impl Client {
         }
         // Random bytes at the start could be the signature of a picture.
         let stamp = format!("bench{:016x}", world::chance());
-        for block in content.chunks_exact_mut(BLOCK_BYTES) {
+        for block in content.as_chunks_mut::<BLOCK_BYTES>().0 {
             block[..stamp.len()].copy_from_slice(stamp.as_bytes());
         }
         self.content = content.into();
