@@ -26,18 +26,20 @@ pub fn media_worker() -> Option<PathBuf> {
 
 /// An empty folder of this name, for one test.
 pub fn folder(name: &str) -> PathBuf {
-    // Cargo names its folder for tests only to them, not to their libraries: `tmp`, beside `debug/deps`.
-    let program = env::current_exe().expect("a test is a file");
-    let folder =
-        program.ancestors().nth(3).expect("it is in a target folder").join("tmp").join(name);
+    // Cargo names its folder for tests only to them, not to their libraries.
+    let folder = profile_folder().with_file_name("tmp").join(name);
     // What an earlier run left is of no use.
     fs::remove_dir_all(&folder).ok();
     fs::create_dir_all(&folder).expect("the folder for tests can be written");
     folder
 }
 
-/// Cargo puts tests into the folder `deps`, and programs beside that.
 fn built(name: &str) -> Option<PathBuf> {
+    Some(profile_folder().join(name)).filter(|it| it.is_file())
+}
+
+/// The folder with the programs, such as `target/debug`. Cargo puts a test into `build/PACKAGE/HASH/out` below it.
+fn profile_folder() -> PathBuf {
     let test = env::current_exe().expect("a test is a file");
-    Some(test.parent()?.with_file_name(name)).filter(|it| it.is_file())
+    test.ancestors().nth(5).expect("it is in a target folder").to_owned()
 }
