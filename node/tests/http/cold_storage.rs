@@ -60,7 +60,7 @@ async fn unread_files_move_from_the_disks_of_the_nodes() {
 
 async fn unread_files_move_and_are_served(place: Option<PathBuf>) {
     let cold = folder(if place.is_some() { "cold-of-place" } else { "cold-of-nodes" });
-    let setting = place.as_ref().map(|it| it.display().to_string()).unwrap_or_default();
+    let setting = place.as_ref().map_or_default(|it| it.display().to_string());
     let config = quick().with("blobs", "place", setting);
     let config = config.with("blobs", "cold_place", cold.display().to_string());
     let rig = Rig::start(&config.with("blobs", "cold_after_days", 7)).await;

@@ -38,7 +38,7 @@ async fn a_long_value_passes_through_every_type_and_is_freed() {
         let reply = client.call(words).await;
         assert!(reply == expected, "{}: {:.100}", words[0], reply);
     }
-    assert!(subscriber.read().await == format!("[message, c, {long}]"));
+    assert_eq!(subscriber.read().await, format!("[message, c, {long}]"));
     site.await_usage("memory_bytes", |it| it < 1_000).await;
 }
 

@@ -13,8 +13,8 @@ async fn a_value_of_many_megabytes_comes_back_and_can_be_rewritten() {
         assert_eq!(client.call(&["SET", "k", &value]).await, "OK");
         let shift = "return redis.call('set', 'l', redis.call('getrange', 'k', 1, -1))";
         assert_eq!(client.call(&["EVAL", shift, "0"]).await, "OK");
-        assert!(client.line("GET k").await == value);
-        assert!(client.line("GETDEL l").await == value[1..]);
+        assert_eq!(client.line("GET k").await, value);
+        assert_eq!(client.line("GETDEL l").await, value[1..]);
     }
 }
 

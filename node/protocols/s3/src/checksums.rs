@@ -100,7 +100,7 @@ impl Digests {
                 "Use one checksum algorithm: for a part, that of its upload."
             ));
         }
-        Ok(Self { md5: Md5::new(), sums: computed.map(hasher).unwrap_or_default(), kind, claimed })
+        Ok(Self { md5: Md5::new(), sums: computed.map_or_default(hasher), kind, claimed })
     }
 
     pub(crate) fn update(&mut self, piece: &[u8]) {

@@ -142,7 +142,7 @@ async fn trash_search_export_and_quota_follow_the_files() {
         assert_eq!(put(&rig, &ann, &format!("path={path}"), &large).await.status, 201);
     }
     let range = ask("GET /v1/drive/content?path=/a/copy.txt").header("Range: bytes=100000-3000000");
-    assert!(rig.send(range.token(&ann.token)).await.text() == &large[100_000..=3_000_000]);
+    assert_eq!(rig.send(range.token(&ann.token)).await.text(), &large[100_000..=3_000_000]);
     let refused = put(&rig, &ann, "path=/more", &noise(2, 6 << 20)).await;
     assert_eq!((refused.status, &*refused.code()), (507, "storage_quota"));
     ann.finds("/v1/me/storage", "/used_bytes", json!(3 << 20)).await;
@@ -180,7 +180,7 @@ async fn blocks_are_sent_once_and_outlive_the_daily_check_in_cold_storage() {
     let missing = ann.does("POST /v1/drive/blocks/missing", json!({ "hashes": hashes })).await;
     assert_eq!(missing["missing"], json!([hashes[1]]));
     ann.cannot("POST /v1/drive/commits", commit.clone(), "drive_blocks_missing").await;
-    assert!(paths(&ann).await.is_empty());
+    assert_eq!(paths(&ann).await, [""; 0]);
     assert_eq!(send("\0\0\0\x03one\0\0\0\x03two").await, 204);
     ann.cannot("POST /v1/drive/lists", json!({ "lists": [hashes] }), "drive_list").await;
     ann.does("POST /v1/drive/commits", commit.clone()).await;
@@ -217,7 +217,7 @@ async fn a_file_of_100_gib_is_committed_and_read_anywhere() {
     assert_eq!(ann.get("/v1/drive/entry?path=/large").await["file"]["size"], 100_u64 << 30);
     let end = ask("GET /v1/drive/content?path=/large")
         .header(format!("Range: bytes=-{}", 2 * block.len()));
-    assert!(rig.send(end.token(&ann.token)).await.text() == block.repeat(2));
+    assert_eq!(rig.send(end.token(&ann.token)).await.text(), block.repeat(2));
 }
 
 #[tokio::test]

@@ -196,7 +196,7 @@ pub(super) async fn pages_do_not_repeat(rig: &Rig, meanwhile: [Option<&str>; 3])
                 posts.as_array().expect("a list").iter().all(|it| seen.insert(it.to_string())),
                 "{sort}"
             );
-            cursor = page["next"].as_str().map(|it| format!("&cursor={it}")).unwrap_or_default();
+            cursor = page["next"].as_str().map_or_default(|it| format!("&cursor={it}"));
             if let Some(text) = meanwhile {
                 ann.publishes(json!(text)).await;
             }

@@ -114,5 +114,5 @@ async fn requisites_come_from_any_permitted_host_and_are_no_pages() {
     assert_eq!(json!(outcomes(&rig, &crawl, 63).await), expected);
     assert!(has(&listed(&rig, &crawl, 63, "reason").await["b"], "only archived"));
     assert_eq!(found(&rig, "plover", 1).await, [format!("{}/", site.url)]);
-    assert!(private.requests().is_empty());
+    assert_eq!(private.requests(), []);
 }

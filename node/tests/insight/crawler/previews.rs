@@ -61,7 +61,7 @@ async fn a_link_is_fetched_once_and_its_picture_served_by_the_node() {
     for url in [format!("{}/in", site.url), inside.url.clone()] {
         assert_eq!(preview(&rig, &ann, &url).await.field("state"), "empty");
     }
-    assert!(inside.requests().is_empty());
+    assert_eq!(inside.requests(), []);
     assert_eq!(preview(&rig, &ann, "file:///etc/passwd").await.code(), "preview_url");
 }
 

@@ -71,7 +71,7 @@ mod consumers {
         assert_eq!(words(&summary(&all, Time(9_000_000))), ["search 7 7 s 3 2"]);
         let rows = ["1 7 0 - consuming", "2 7 3 7 s FALLEN BEHIND", "3 7 4 6 s consuming"];
         assert_eq!(words(&positions("search", &all, Time(9_000_000))), rows);
-        assert!(words(&positions("other", &all, Time(0))).is_empty());
+        assert_eq!(words(&positions("other", &all, Time(0))), [""; 0]);
     }
 }
 
