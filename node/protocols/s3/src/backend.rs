@@ -65,13 +65,15 @@ operations! {
     complete_multipart_upload: CompleteMultipartUploadInput => CompleteMultipartUploadOutput {
         reads bucket checksum_crc32 checksum_crc32c checksum_crc64nvme checksum_sha1 checksum_sha256 checksum_type
             if_match if_none_match key mpu_object_size multipart_upload upload_id;
-        judges expected_bucket_owner request_payer sse_customer_algorithm sse_customer_key sse_customer_key_md5;
+        judges checksum_md5 checksum_sha512 checksum_xxhash128 checksum_xxhash3 checksum_xxhash64
+            expected_bucket_owner request_payer sse_customer_algorithm sse_customer_key sse_customer_key_md5;
     }
     copy_object: CopyObjectInput => CopyObjectOutput {
         reads bucket cache_control checksum_algorithm content_disposition content_encoding content_language content_type
             copy_source copy_source_if_match copy_source_if_modified_since copy_source_if_none_match
-            copy_source_if_unmodified_since expires key metadata metadata_directive tagging tagging_directive;
-        judges acl bucket_key_enabled copy_source_sse_customer_algorithm copy_source_sse_customer_key
+            copy_source_if_unmodified_since expires if_match if_none_match key metadata metadata_directive tagging
+            tagging_directive;
+        judges acl annotation_directive bucket_key_enabled copy_source_sse_customer_algorithm copy_source_sse_customer_key
             copy_source_sse_customer_key_md5 expected_bucket_owner expected_source_bucket_owner grant_full_control
             grant_read grant_read_acp grant_write_acp object_lock_legal_hold_status object_lock_mode
             object_lock_retain_until_date request_payer sse_customer_algorithm sse_customer_key sse_customer_key_md5
@@ -79,7 +81,7 @@ operations! {
     }
     create_bucket: CreateBucketInput => CreateBucketOutput {
         reads bucket create_bucket_configuration;
-        judges acl grant_full_control grant_read grant_read_acp grant_write grant_write_acp
+        judges acl bucket_namespace grant_full_control grant_read grant_read_acp grant_write grant_write_acp
             object_lock_enabled_for_bucket object_ownership;
     }
     create_multipart_upload: CreateMultipartUploadInput => CreateMultipartUploadOutput {
@@ -222,7 +224,8 @@ operations! {
         reads body bucket cache_control checksum_algorithm checksum_crc32 checksum_crc32c checksum_crc64nvme
             checksum_sha1 checksum_sha256 content_disposition content_encoding content_language content_length
             content_md5 content_type expires if_match if_none_match key metadata tagging;
-        judges acl bucket_key_enabled expected_bucket_owner grant_full_control grant_read grant_read_acp grant_write_acp
+        judges acl bucket_key_enabled checksum_md5 checksum_sha512 checksum_xxhash128 checksum_xxhash3 checksum_xxhash64
+            expected_bucket_owner grant_full_control grant_read grant_read_acp grant_write_acp
             object_lock_legal_hold_status object_lock_mode object_lock_retain_until_date request_payer
             sse_customer_algorithm sse_customer_key sse_customer_key_md5 ssekms_encryption_context ssekms_key_id
             server_side_encryption storage_class website_redirect_location write_offset_bytes;
@@ -234,7 +237,8 @@ operations! {
     upload_part: UploadPartInput => UploadPartOutput {
         reads body bucket checksum_algorithm checksum_crc32 checksum_crc32c checksum_crc64nvme checksum_sha1
             checksum_sha256 content_length content_md5 key part_number upload_id;
-        judges expected_bucket_owner request_payer sse_customer_algorithm sse_customer_key sse_customer_key_md5;
+        judges checksum_md5 checksum_sha512 checksum_xxhash128 checksum_xxhash3 checksum_xxhash64
+            expected_bucket_owner request_payer sse_customer_algorithm sse_customer_key sse_customer_key_md5;
     }
     upload_part_copy: UploadPartCopyInput => UploadPartCopyOutput {
         reads bucket copy_source copy_source_if_match copy_source_if_modified_since copy_source_if_none_match

@@ -37,14 +37,21 @@ impl Backend {
     ) -> S3Result<CreateBucketOutput> {
         let (owner, bucket) = (owner(&request)?, request.input.bucket);
         // Every bucket is in every region.
-        let CreateBucketConfiguration { bucket: kind, location: zone, location_constraint: _ } =
-            request.input.create_bucket_configuration.unwrap_or_default();
+        let CreateBucketConfiguration {
+            bucket: kind,
+            location: zone,
+            location_constraint: _,
+            tags,
+        } = request.input.create_bucket_configuration.unwrap_or_default();
         if kind.is_some() || zone.is_some() {
             return Err(s3_error!(NotImplemented, "There are no directory buckets."));
         }
+        if tags.is_some_and(|it| !it.is_empty()) {
+            return Err(s3_error!(NotImplemented, "Create the bucket, and then put its tags."));
+        }
         let location = Some(format!("/{bucket}"));
         self.objects.call(owner, &CreateBucket { bucket }).await.map_err(failed)?;
-        Ok(CreateBucketOutput { location })
+        Ok(CreateBucketOutput { bucket_arn: None, location })
     }
 
     pub(crate) async fn delete_bucket(

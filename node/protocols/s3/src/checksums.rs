@@ -51,6 +51,11 @@ macro_rules! checksum_of {
             checksum_crc64nvme: $input.checksum_crc64nvme.clone(),
             checksum_sha1: $input.checksum_sha1.clone(),
             checksum_sha256: $input.checksum_sha256.clone(),
+            checksum_md5: $input.checksum_md5.clone(),
+            checksum_sha512: $input.checksum_sha512.clone(),
+            checksum_xxhash128: $input.checksum_xxhash128.clone(),
+            checksum_xxhash3: $input.checksum_xxhash3.clone(),
+            checksum_xxhash64: $input.checksum_xxhash64.clone(),
             checksum_type: None,
         })?
     };
@@ -199,8 +204,21 @@ pub(crate) fn read(sums: &dto::Checksum) -> Option<Checksum> {
     found.map(|(text, kind)| Checksum { kind, text, is_of_whole: true })
 }
 
-/// Reads the checksum of a request, which may have no more than one.
+/// Reads the checksum of a request, which may have no more than one, of a kind that can be stored.
 pub(crate) fn read_one(sums: &dto::Checksum) -> S3Result<Option<Checksum>> {
+    let others = [
+        &sums.checksum_md5,
+        &sums.checksum_sha512,
+        &sums.checksum_xxhash128,
+        &sums.checksum_xxhash3,
+        &sums.checksum_xxhash64,
+    ];
+    if others.into_iter().any(Option::is_some) {
+        return Err(s3_error!(
+            NotImplemented,
+            "A checksum is CRC32, CRC32C, CRC64NVME, SHA1 or SHA256."
+        ));
+    }
     let checksum = read(sums);
     if write(checksum.as_ref()) != *sums {
         return Err(s3_error!(InvalidRequest, "Send one checksum, not several."));
@@ -217,7 +235,7 @@ pub(crate) fn write(checksum: Option<&Checksum>) -> dto::Checksum {
         checksum_crc64nvme: text(ChecksumKind::Crc64Nvme),
         checksum_sha1: text(ChecksumKind::Sha1),
         checksum_sha256: text(ChecksumKind::Sha256),
-        checksum_type: None,
+        ..dto::Checksum::default()
     }
 }
 

@@ -87,15 +87,6 @@ pub(crate) fn condition(
     }
 }
 
-/// Reads the condition from the headers of a copy, whose input has no fields for them.
-pub(crate) fn condition_of(headers: &HeaderMap) -> S3Result<Condition> {
-    let read = |name| {
-        let read = headers.get(name).map(|it| ETagCondition::parse_http_header(it.as_bytes()));
-        read.transpose().map_err(|it| s3_error!(it, InvalidArgument, "The condition is malformed."))
-    };
-    condition(read(header::IF_MATCH)?, read(header::IF_NONE_MATCH)?)
-}
-
 impl Backend {
     /// The error for an object that was not stored. `If-Match` for an object that is not there is `NoSuchKey`.
     pub(crate) async fn not_stored(

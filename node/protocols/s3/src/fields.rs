@@ -6,9 +6,10 @@
 use files::objects::api::StorageId;
 use http::{HeaderMap, Method, header};
 use s3s::dto::{
-    BucketCannedACL, ChecksumAlgorithm, MFADelete, ObjectCannedACL, ObjectLockLegalHoldStatus,
-    ObjectLockMode, ObjectOwnership, OptionalObjectAttributes, RequestPayer, ServerSideEncryption,
-    StorageClass, Timestamp, TransitionDefaultMinimumObjectSize,
+    AnnotationDirective, BucketCannedACL, BucketNamespace, ChecksumAlgorithm, MFADelete,
+    ObjectCannedACL, ObjectLockLegalHoldStatus, ObjectLockMode, ObjectOwnership,
+    OptionalObjectAttributes, RequestPayer, ServerSideEncryption, StorageClass, Timestamp,
+    TransitionDefaultMinimumObjectSize,
 };
 use s3s::{S3Result, s3_error};
 
@@ -19,13 +20,15 @@ use crate::errors::custom;
 const ANY: &[&str] = &[];
 
 /// Fields that change nothing here: the name, its harmless values, and why. The manual has the same table.
-pub const HARMLESS: [(&str, &[&str], &str); 14] = [
+pub const HARMLESS: [(&str, &[&str], &str); 16] = [
     (
         "acl",
         &["private", "bucket-owner-read", "bucket-owner-full-control"],
         "everything belongs to the owner of the bucket",
     ),
+    ("annotation_directive", &["COPY", "EXCLUDE"], "no object has annotations"),
     ("bucket_key_enabled", &["false"], "nothing is encrypted"),
+    ("bucket_namespace", &["global", "account-regional"], "every account has its own bucket names"),
     ("bucket_region", ANY, "every bucket is in every region"),
     ("bypass_governance_retention", ANY, "no object is locked"),
     ("checksum_algorithm", ANY, "of XML and policies: the signature or TLS protects them"),
@@ -81,8 +84,9 @@ macro_rules! stated {
 }
 
 stated!(to_string: bool, i64);
-stated!(as_str: String, BucketCannedACL, ChecksumAlgorithm, MFADelete, ObjectCannedACL, ObjectLockLegalHoldStatus,
-    ObjectLockMode, ObjectOwnership, RequestPayer, ServerSideEncryption, StorageClass, TransitionDefaultMinimumObjectSize);
+stated!(as_str: String, AnnotationDirective, BucketCannedACL, BucketNamespace, ChecksumAlgorithm, MFADelete,
+    ObjectCannedACL, ObjectLockLegalHoldStatus, ObjectLockMode, ObjectOwnership, RequestPayer, ServerSideEncryption,
+    StorageClass, TransitionDefaultMinimumObjectSize);
 
 impl Stated for Timestamp {
     fn text(&self) -> String {
@@ -123,8 +127,8 @@ pub(crate) fn judge(name: &str, value: Option<&impl Stated>, owner: StorageId) -
     }
 }
 
-/// Refuses parameters and headers of a change that its input has no field for. `s3s` would take `DELETE /b/k?acl` for
-/// the deletion of the object, and `PUT /b/k?renameObject` for an empty upload.
+/// Refuses parameters and headers that an input has no field for. `s3s` would take `DELETE /b/k?acl` for
+/// the deletion of the object, and `GET /b?events`, with which clients of `MinIO` listen for changes, for a list.
 ///
 /// # Errors
 ///
@@ -135,6 +139,9 @@ pub fn judge_names(
     query: &[(String, String)],
     headers: &HeaderMap,
 ) -> S3Result<()> {
+    if operation == "ListObjects" && query.iter().any(|it| it.0 == "events") {
+        return Err(s3_error!(NotImplemented, "Buckets send no notifications."));
+    }
     if method.is_safe() {
         return Ok(());
     }

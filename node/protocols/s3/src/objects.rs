@@ -20,7 +20,7 @@ use s3s::{S3Request, S3Result, s3_error};
 use crate::access::{admitted, owner};
 use crate::backend::Backend;
 use crate::checksums::{Digests, Verified, claimed, kind_of, set_checksum, type_of};
-use crate::conditions::{condition, condition_of, source_conditions};
+use crate::conditions::{condition, source_conditions};
 use crate::errors::failed;
 use crate::fields::judge;
 use crate::form::Form;
@@ -47,7 +47,7 @@ macro_rules! notes {
                 content_encoding: $input.content_encoding.take(),
                 content_language: $input.content_language.take(),
                 cache_control: $input.cache_control.take(),
-                expires: $input.expires.take().and_then(|it| $crate::text::http_date(&it)),
+                expires: $input.expires.take(),
             },
             $extensions.get(),
             $input.metadata.take(),
@@ -221,7 +221,8 @@ impl Backend {
         let replaced =
             if are_notes_replaced { Some(notes!(input, request.extensions)) } else { None };
         let copy = CopyObject { from, version, to, replaced, tags, etag: None };
-        let copy = CopyIf { copy, condition: condition_of(&request.headers)? };
+        let condition = condition(input.if_match.take(), input.if_none_match.take())?;
+        let copy = CopyIf { copy, condition };
         let (object, done) = self.copy(owner, copy, &input).await?;
         let mut result = CopyObjectResult {
             e_tag: Some(etag(&object.etag)),

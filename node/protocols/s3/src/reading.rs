@@ -117,21 +117,20 @@ macro_rules! describe {
         $output.content_encoding = headers.content_encoding;
         $output.content_language = headers.content_language;
         $output.cache_control = headers.cache_control;
+        $output.expires = headers.expires;
         $output.metadata = Some(write_metadata(object.metadata));
         $output.parts_count = $slice.parts_count;
         if $input.checksum_mode.is_some() && $slice.checksum.is_some() {
             set_checksum!($output, $slice.checksum.as_ref());
             $output.checksum_type = object.checksum.as_ref().map(type_of);
         }
-        // Its field in the output holds only dates.
-        let expires = headers.expires.and_then(|it| Some((EXPIRES, it.try_into().ok()?)));
         // Its field holds only UTF-8.
         let disposition = headers.content_disposition.map(|it| header_bytes(&it).try_into());
         let disposition = disposition.transpose().map_err(|_invalid| {
             s3_error!(InvalidArgument, "The Content-Disposition cannot be sent as a header.")
         })?;
         let disposition = disposition.map(|it| (CONTENT_DISPOSITION, it));
-        S3Response::with_headers($output, expires.into_iter().chain(disposition).collect())
+        S3Response::with_headers($output, disposition.into_iter().collect())
     }};
 }
 

@@ -1,4 +1,4 @@
-//! Uploads with headers that S3 stores and `s3s` refuses: text beyond ASCII, or an `Expires` that is no date, such as `0`.
+//! Uploads with headers that S3 stores and `s3s` refuses, because their text is beyond ASCII.
 //!
 //! The headers are signed, so they can be taken out only after `s3s` has verified the signature. Such a request passes
 //! `s3s` twice: first for its signature, then without that and those headers, for everything else.
@@ -8,7 +8,6 @@ use http::header::{
     AUTHORIZATION, CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_LANGUAGE, CONTENT_TYPE, EXPIRES,
 };
 use http::{Extensions, HeaderMap, HeaderName, Method, Request, Uri};
-use s3s::dto::{Timestamp, TimestampFormat};
 use s3s::route::S3Route;
 use s3s::service::S3Service;
 use s3s::{Body, S3Request, S3Response, S3Result, TrailingHeaders, s3_error};
@@ -56,9 +55,7 @@ fn refused(headers: &HeaderMap) -> Vec<(HeaderName, String)> {
         } else {
             str::from_utf8(value).ok()?.to_owned()
         };
-        let is_undated =
-            name == EXPIRES && Timestamp::parse(TimestampFormat::HttpDate, &text).is_err();
-        (is_undated || !text.is_ascii()).then_some((name, text))
+        (!text.is_ascii()).then_some((name, text))
     };
     let names = [CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_LANGUAGE, CONTENT_TYPE, EXPIRES];
     names.into_iter().filter_map(read).collect()

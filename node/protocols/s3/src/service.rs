@@ -83,9 +83,9 @@ impl Service {
             Ok(body) => {
                 self.inner.call(Request::from_parts(head, Body::http_body_unsync(body))).await?
             }
-            Err(error) => {
-                error.to_http_response().map_err(|it: S3Error| HttpError::new(it.into()))?
-            }
+            Err(error) => error
+                .to_http_response()
+                .map_err(|it: S3Error| HttpError::from_std_error(it.into()))?,
         };
         amend(&mut response, trace, query.is_some_and(|it| parameter(&it, "attributes").is_some()));
         if let Some(asked) = asked {

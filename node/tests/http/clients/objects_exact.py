@@ -82,6 +82,8 @@ def promises(s3: Any, box: dict[str, str]) -> None:
     ]:
         assert refused(s3.put_object, **name, **asked) == code == refused(s3.create_multipart_upload, **name, **asked), asked
     assert refused(s3.create_bucket, Bucket="locked", ObjectLockEnabledForBucket=True) == "NotImplemented"
+    tagged = b"<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags></CreateBucketConfiguration>"
+    assert send("PUT", link("PUT", "/tagged"), tagged)[0] == 501 == send("GET", link("GET", f"/{box['Bucket']}?events=a"))[0]
     assert refused(s3.get_object, **name) == "NoSuchKey"
     s3.put_object(**name, Body=b"kept", ACL="private", StorageClass="STANDARD", ExpectedBucketOwner=OWNER)
     for method, query in [("DELETE", "acl"), ("PUT", "renameObject")]:
@@ -208,6 +210,7 @@ def forms(s3: Any, box: dict[str, str]) -> None:
         return send("POST", form["url"], body.encode(), {"Content-Type": "multipart/form-data; boundary=line"})
 
     assert post({"acl": "public-read"})[0] == 400 == post({"x-amz-checksum-crc32": "AAAAAQ=="})[0]
+    assert post({"x-amz-checksum-sha512": "AAAA"})[0] == 501 and post({"Expires": "0"})[0] == 204
     for kind, status in [("audio/webm;codecs=vp8,opus", 204), ("text/html", 403), ("audio/ogg,text/html", 403)]:
         assert post({"Content-Type": kind}, ["starts-with", "$Content-Type", "audio/"])[0] == status, kind
     tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
