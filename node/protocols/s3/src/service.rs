@@ -20,11 +20,43 @@ use crate::form::Form;
 use crate::public::Anonymous;
 use crate::requests::{access_key, is_form, is_signed};
 use crate::second_pass::SecondPass;
-use crate::signed;
+use crate::signed::{self, SignedInQuery};
 use crate::text::{parameter, read_query};
 
-/// Largest file of a form, in bytes: `s3s` holds it in memory.
-const FORM_FILE_BYTES_MAX: u64 = 128 << 20;
+/// Largest signed chunk of an upload, in bytes: `s3s` holds it in memory until it has verified it. SDKs send 64 or 128 KiB.
+const CHUNK_BYTES_MAX: usize = 16 << 20;
+
+/// The settings of `s3s`.
+fn config() -> S3Config {
+    let mut config = S3Config::default();
+    config.aws_chunked_stream_max_chunk_size = CHUNK_BYTES_MAX;
+    // For links and forms. `signed` refuses it in a header.
+    config.enable_sig_v2 = true;
+    // Version 2 does not sign `x-id`, so the holder of a link could choose another operation.
+    config.operation_id_routing = false;
+    // Uploads are streamed, and the quota of the account limits them. The second pass limits other bodies.
+    config.put_object_max_size = None;
+    config.custom_route_max_body_size = None;
+    config.post_object_max_file_size = 128 << 20;
+    config
+}
+
+/// A builder of `s3s` with access control.
+fn guarded(gate: &Gate, config: S3Config) -> S3ServiceBuilder {
+    let mut builder = S3ServiceBuilder::new(Dispatcher);
+    // Without these two everything would be open to everyone.
+    builder.set_auth(gate.clone());
+    builder.set_access(gate.clone());
+    builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config))));
+    builder
+}
+
+/// The service of `s3s` that a request passes first.
+fn first_pass(gate: &Gate, settings: S3Config) -> S3Service {
+    let mut builder = guarded(gate, settings);
+    builder.set_route(SecondPass(guarded(gate, config()).build()));
+    builder.build()
+}
 
 /// Serves requests of S3.
 pub(crate) struct Service {
@@ -37,18 +69,15 @@ impl Service {
     /// Serves the objects of all accounts, each to those who have one of its keys, or as its policies allow.
     pub(crate) fn new(objects: ObjectClient, gateway: Arc<Gateway>) -> Self {
         let gate = Gate::new(objects.clone(), gateway);
-        let guarded = || {
-            let mut builder = S3ServiceBuilder::new(Dispatcher);
-            // Without these two everything would be open to everyone.
-            builder.set_auth(gate.clone());
-            builder.set_access(gate.clone());
-            builder
-        };
-        let (mut builder, mut config) = (guarded(), S3Config::default());
-        config.post_object_max_file_size = FORM_FILE_BYTES_MAX;
-        builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config))));
-        builder.set_route(SecondPass(guarded().build()));
-        Self { inner: builder.build(), objects, gate }
+        Self { inner: first_pass(&gate, config()), objects, gate }
+    }
+
+    /// The service for a prepared request. `s3s` has no settings for a single request, so one that needs some gets its own.
+    fn inner(&self, head: &Parts) -> S3Service {
+        let Some(SignedInQuery(names)) = head.extensions.get() else { return self.inner.clone() };
+        let mut config = config();
+        config.unsigned_amz_header_allowlist.clone_from(names);
+        first_pass(&self.gate, config)
     }
 
     /// Serves a request.
@@ -81,7 +110,8 @@ impl Service {
         }
         let mut response = match prepared {
             Ok(body) => {
-                self.inner.call(Request::from_parts(head, Body::http_body_unsync(body))).await?
+                let inner = self.inner(&head);
+                inner.call(Request::from_parts(head, Body::http_body_unsync(body))).await?
             }
             Err(error) => error
                 .to_http_response()

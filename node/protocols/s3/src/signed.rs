@@ -28,6 +28,10 @@ const OF_SIGNATURE: [&str; 8] = [
 /// The checksum of no bytes. The SDK for JavaScript adds it to every link, whatever is uploaded later.
 const EMPTY_CHECKSUM: (&str, &str) = ("x-amz-checksum-crc32", "AAAAAA==");
 
+/// The `x-amz-` headers of a request that its signed query repeats. `s3s` would refuse them as not signed.
+#[derive(Clone)]
+pub(crate) struct SignedInQuery(pub(crate) Vec<String>);
+
 /// Refuses what the signature does not cover, and turns the headers that a link has in its query into headers.
 /// The forms of signatures are tried in the order in which `s3s` tries them.
 ///
@@ -53,18 +57,19 @@ pub fn prepare(head: &mut Parts, query: &[(String, String)], now: Time) -> S3Res
     if parameter(query, "X-Amz-Signature").is_none() {
         let signature = head.headers.get(header::AUTHORIZATION).and_then(|it| it.to_str().ok());
         let names = signature.and_then(|it| it.split_once("SignedHeaders=")?.1.split(',').next());
-        return check_headers(head, names.unwrap_or_default(), query);
+        let names = names.unwrap_or_default().to_owned();
+        return check_headers(head, &names, query);
     }
     if parameter(query, "X-Amz-Expires").is_some_and(|it| it.starts_with('-')) {
         return Err(s3_error!(AccessDenied, "The URL has expired."));
     }
     check_ttl(seconds("X-Amz-Expires"))?;
-    check_headers(head, parameter(query, "X-Amz-SignedHeaders").unwrap_or_default(), query)?;
     hoist(head, query, |name, value| {
         name.starts_with("x-amz-")
             && !OF_SIGNATURE.contains(&name)
             && (name, value) != EMPTY_CHECKSUM
-    })
+    })?;
+    check_headers(head, parameter(query, "X-Amz-SignedHeaders").unwrap_or_default(), query)
 }
 
 fn check_ttl(ttl: Option<Duration>) -> S3Result<()> {
@@ -78,16 +83,24 @@ fn check_ttl(ttl: Option<Duration>) -> S3Result<()> {
 }
 
 /// Refuses headers of S3 that are not signed: with `x-amz-copy-source`, a link for an upload would read any object.
-fn check_headers(head: &Parts, signed: &str, query: &[(String, String)]) -> S3Result<()> {
+/// Notes those that only the query signs.
+fn check_headers(head: &mut Parts, signed: &str, query: &[(String, String)]) -> S3Result<()> {
+    let mut in_query = Vec::new();
     for (name, value) in &head.headers {
         let name = name.as_str();
         let is_covered = !name.starts_with("x-amz-")
             || name == "x-amz-content-sha256"
-            || signed.split(';').any(|it| it.trim() == name)
-            || query.iter().any(|it| it.0.eq_ignore_ascii_case(name) && *value == it.1);
-        if !is_covered {
+            || signed.split(';').any(|it| it.trim() == name);
+        if is_covered {
+            continue;
+        }
+        if !query.iter().any(|it| it.0.eq_ignore_ascii_case(name) && *value == it.1) {
             return Err(s3_error!(AccessDenied, "The header {name} is not signed."));
         }
+        in_query.push(name.to_owned());
+    }
+    if !in_query.is_empty() {
+        head.extensions.insert(SignedInQuery(in_query));
     }
     Ok(())
 }

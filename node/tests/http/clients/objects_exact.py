@@ -136,7 +136,7 @@ def links(s3: Any, box: dict[str, str]) -> None:
     url = old.generate_presigned_url("put_object", Params={**name, "Metadata": {"by": "ben"}, "ContentType": "text/plain"})
     assert send("PUT", url.replace("ben", "eve"), b"two", {"Content-Type": "text/plain"})[0] == 403
     assert send("PUT", url, b"two", {"Content-Type": "text/plain"})[0] == 200
-    _, body, headers = send("GET", old.generate_presigned_url("get_object", Params=name))
+    _, body, headers = send("GET", old.generate_presigned_url("get_object", Params=name) + "&x-id=GetObjectTagging")
     assert (body, headers["x-amz-meta-by"]) == (b"two", "ben")
     assert send("GET", old.generate_presigned_url("get_object", Params=name, ExpiresIn=8 * 86400))[0] == 400
     assert send("GET", link("GET", f"/{bucket}/a").replace("Expires=", "Expires=-"))[0] == 403
@@ -185,7 +185,7 @@ def accents(s3: Any, box: dict[str, str]) -> None:
     def stored(header: str = "Content-Disposition", query: str = "") -> bytes:
         return str(send("GET", link("GET", target + query))[2][header]).encode("latin-1")
 
-    s3.put_object(**name, Body=b"one", ContentDisposition=text, ContentType='text/plain; name="é"')
+    s3.put_object(**name, Body=b"1" * (2 << 20), ContentDisposition=text, ContentType='text/plain; name="é"')
     assert stored() == text.encode() and stored("Content-Type") == 'text/plain; name="é"'.encode()
     assert stored(query="?response-content-disposition=%C3%A9") == "é".encode()
     s3.copy_object(**name, CopySource=name, MetadataDirective="REPLACE", ContentDisposition="ü")
