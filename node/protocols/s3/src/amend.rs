@@ -2,10 +2,13 @@
 
 use std::fmt::Write;
 
+use bytes::Bytes;
 use cluster::request::Trace;
 use http::{HeaderValue, Response, StatusCode};
-use s3s::Body;
+use s3s::dto::{CompleteMultipartUploadOutput, CreateMultipartUploadOutput};
 use s3s::header::X_AMZ_REQUEST_ID;
+use s3s::xml::{Serialize, Serializer};
+use s3s::{Body, S3Error, S3Response, S3Result};
 
 /// How `s3s` begins to refuse a form that does not meet its policy, as opposed to a policy that is malformed.
 const UNMET: [&str; 2] = [
@@ -13,10 +16,47 @@ const UNMET: [&str; 2] = [
     "<Code>InvalidPolicyDocument</Code><Message>Bucket in form field",
 ];
 
+/// The XML of an output, which takes the place of what `s3s` writes.
+#[derive(Clone)]
+struct Written(Bytes);
+
+/// Writes the XML of an output, and takes its texts out: `s3s` fails on control characters, which keys may have.
+fn write<T: Serialize>(mut response: S3Response<T>, clear: fn(&mut T)) -> S3Result<S3Response<T>> {
+    let mut xml = Vec::new();
+    let mut serializer = Serializer::new(&mut xml);
+    let done = serializer.decl().and_then(|()| response.output.serialize(&mut serializer));
+    done.map_err(S3Error::internal_error)?;
+    response.extensions.insert(Written(xml.into()));
+    clear(&mut response.output);
+    Ok(response)
+}
+
+/// Writes an output that has no headers.
+pub(crate) fn written<T: Serialize + Default>(response: S3Response<T>) -> S3Result<S3Response<T>> {
+    write(response, |it| *it = T::default())
+}
+
+/// Writes the output of a new upload, and leaves its headers to `s3s`.
+pub(crate) fn written_creation(
+    response: S3Response<CreateMultipartUploadOutput>,
+) -> S3Result<S3Response<CreateMultipartUploadOutput>> {
+    write(response, |it| it.key = None)
+}
+
+/// Writes the output of a completed upload, and leaves its headers to `s3s`.
+pub(crate) fn written_completion(
+    response: S3Response<CompleteMultipartUploadOutput>,
+) -> S3Result<S3Response<CompleteMultipartUploadOutput>> {
+    write(response, |it| (it.key, it.location) = (None, None))
+}
+
 /// Corrects a response. The content of an object is a stream, and stays as it is.
 pub(crate) fn amend(response: &mut Response<Body>, trace: Trace, has_attributes: bool) {
     let id = HeaderValue::from_str(&trace.to_string()).expect("digits are ASCII");
     response.headers_mut().insert(X_AMZ_REQUEST_ID, id);
+    if let Some(Written(xml)) = response.extensions_mut().remove() {
+        *response.body_mut() = Body::from(xml);
+    }
     let Some(bytes) = response.body().bytes().filter(|it| it.starts_with(b"<?xml")) else { return };
     if response.status().is_success() && !has_attributes && !bytes.iter().any(|it| is_control(*it))
     {

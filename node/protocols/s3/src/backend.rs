@@ -14,6 +14,7 @@ use s3s::dto::*;
 use s3s::{S3, S3Request, S3Response, S3Result};
 
 use crate::access::{admitted, owner};
+use crate::amend::{written, written_completion, written_creation};
 use crate::fields::judge;
 
 /// Serves operations with the object storage of the account that has signed them.
@@ -43,15 +44,19 @@ impl<T> Respond<T> for S3Response<T> {
 }
 
 /// Each operation is the method of the same name. It `reads` some fields; the others are refused unless they are harmless.
+/// An output whose texts may have control characters names the function that writes it.
 macro_rules! operations {
-    ($($name:ident: $input:ident => $output:ty { reads $($read:ident)*; judges $($judged:ident)*; })+) => {
+    ($($name:ident: $input:ident => $output:ty {
+        reads $($read:ident)*; judges $($judged:ident)*; $(is $write:ident;)?
+    })+) => {
         #[async_trait::async_trait]
         impl S3 for Dispatcher {
             $(async fn $name(&self, request: S3Request<$input>) -> S3Result<S3Response<$output>> {
                 let $input { $($read: _,)* $($judged,)* } = &request.input;
                 let owner = owner(&request)?;
                 $(judge(stringify!($judged), $judged.as_ref(), owner)?;)*
-                Arc::clone(admitted(&request)?).backend.$name(request).await.map(Respond::respond)
+                let output = Arc::clone(admitted(&request)?).backend.$name(request).await;
+                output.map(Respond::respond)$(.and_then($write))?
             })+
         }
     };
@@ -67,6 +72,7 @@ operations! {
             if_match if_none_match key mpu_object_size multipart_upload upload_id;
         judges checksum_md5 checksum_sha512 checksum_xxhash128 checksum_xxhash3 checksum_xxhash64
             expected_bucket_owner request_payer sse_customer_algorithm sse_customer_key sse_customer_key_md5;
+        is written_completion;
     }
     copy_object: CopyObjectInput => CopyObjectOutput {
         reads bucket cache_control checksum_algorithm content_disposition content_encoding content_language content_type
@@ -91,6 +97,7 @@ operations! {
             object_lock_legal_hold_status object_lock_mode object_lock_retain_until_date request_payer
             sse_customer_algorithm sse_customer_key sse_customer_key_md5 ssekms_encryption_context ssekms_key_id
             server_side_encryption storage_class website_redirect_location;
+        is written_creation;
     }
     delete_bucket: DeleteBucketInput => DeleteBucketOutput {
         reads bucket;
@@ -123,14 +130,17 @@ operations! {
     delete_objects: DeleteObjectsInput => DeleteObjectsOutput {
         reads bucket delete;
         judges bypass_governance_retention checksum_algorithm expected_bucket_owner mfa request_payer;
+        is written;
     }
     get_bucket_cors: GetBucketCorsInput => GetBucketCorsOutput {
         reads bucket;
         judges expected_bucket_owner;
+        is written;
     }
     get_bucket_lifecycle_configuration: GetBucketLifecycleConfigurationInput => GetBucketLifecycleConfigurationOutput {
         reads bucket;
         judges expected_bucket_owner;
+        is written;
     }
     get_bucket_location: GetBucketLocationInput => GetBucketLocationOutput {
         reads bucket;
@@ -147,6 +157,7 @@ operations! {
     get_bucket_tagging: GetBucketTaggingInput => GetBucketTaggingOutput {
         reads bucket;
         judges expected_bucket_owner;
+        is written;
     }
     get_bucket_versioning: GetBucketVersioningInput => GetBucketVersioningOutput {
         reads bucket;
@@ -165,6 +176,7 @@ operations! {
     get_object_tagging: GetObjectTaggingInput => GetObjectTaggingOutput {
         reads bucket key version_id;
         judges expected_bucket_owner request_payer;
+        is written;
     }
     head_bucket: HeadBucketInput => HeadBucketOutput {
         reads bucket;
@@ -179,26 +191,32 @@ operations! {
     list_buckets: ListBucketsInput => ListBucketsOutput {
         reads continuation_token max_buckets prefix;
         judges bucket_region;
+        is written;
     }
     list_multipart_uploads: ListMultipartUploadsInput => ListMultipartUploadsOutput {
         reads bucket delimiter encoding_type key_marker max_uploads prefix upload_id_marker;
         judges expected_bucket_owner request_payer;
+        is written;
     }
     list_object_versions: ListObjectVersionsInput => ListObjectVersionsOutput {
         reads bucket delimiter encoding_type key_marker max_keys prefix version_id_marker;
         judges expected_bucket_owner optional_object_attributes request_payer;
+        is written;
     }
     list_objects: ListObjectsInput => ListObjectsOutput {
         reads bucket delimiter encoding_type marker max_keys prefix;
         judges expected_bucket_owner optional_object_attributes request_payer;
+        is written;
     }
     list_objects_v2: ListObjectsV2Input => ListObjectsV2Output {
         reads bucket continuation_token delimiter encoding_type fetch_owner max_keys prefix start_after;
         judges expected_bucket_owner optional_object_attributes request_payer;
+        is written;
     }
     list_parts: ListPartsInput => ListPartsOutput {
         reads bucket key max_parts part_number_marker upload_id;
         judges expected_bucket_owner request_payer sse_customer_algorithm sse_customer_key sse_customer_key_md5;
+        is written;
     }
     put_bucket_cors: PutBucketCorsInput => PutBucketCorsOutput {
         reads bucket cors_configuration;

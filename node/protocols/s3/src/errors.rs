@@ -10,7 +10,9 @@ pub(crate) fn failed(problem: Problem) -> S3Error {
     if code == S3ErrorCode::InternalError {
         tracing::warn!(code = problem.class.code, error = problem.detail, "S3 request failed");
     }
-    let mut error = S3Error::with_message(code, problem.detail);
+    // `s3s` cannot write control characters, which keys may have.
+    let mut error =
+        S3Error::with_message(code, problem.detail.replace(char::is_control, "\u{fffd}"));
     match problem.class.code {
         // Clients repeat what fails with 507.
         "storage_quota" => error.set_status_code(StatusCode::FORBIDDEN),

@@ -93,6 +93,8 @@ def promises(s3: Any, box: dict[str, str]) -> None:
     assert f"<RequestId>{headers['x-amz-request-id']}</RequestId>" in body.decode(), body
     s3.put_object(**box, Key="b\x01")
     assert b"<Key>b&#x1;</Key>" in send("GET", link("GET", f"/{box['Bucket']}"))[1]
+    assert b"<Key>b&#x1;</Key>" in send("POST", link("POST", f"/{box['Bucket']}/b%01?uploads="), b"")[1]
+    assert refused(s3.get_object, **box, Key="c\x01") == "NoSuchKey"
 
 
 def conditions(s3: Any, box: dict[str, str]) -> None:
