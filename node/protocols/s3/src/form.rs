@@ -1,14 +1,25 @@
-//! Uploads by forms of browsers: the fields before the file, of which `s3s` leaves some unread.
+//! Uploads by forms of browsers: the fields before the file, of which `s3s` leaves some unread, and those behind it,
+//! which `s3s` refuses and S3 ignores.
 
-use axum::body::Body;
+use axum::body::{Body, BodyDataStream};
 use bytes::Bytes;
-use futures::{StreamExt, TryStreamExt, stream};
-use http::header::CONTENT_TYPE;
+use futures::{Stream, StreamExt, TryStreamExt, stream};
+use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Parts;
 use s3s::{S3Result, s3_error};
 
-/// Most bytes before the file. S3 takes 20 KB.
-const FIELDS_BYTES_MAX: usize = 64 * 1024;
+/// Most bytes before the file, and most behind it. S3 takes 20 KB.
+pub(crate) const FIELDS_BYTES_MAX: usize = 64 * 1024;
+
+/// Most bytes of one field. `s3s` puts the name of the file into the key, so its memory grows with the square of this.
+pub(crate) const FIELD_BYTES_MAX: usize = 32 * 1024;
+
+/// Largest form that `s3s` holds in memory, in bytes: a file of 128 MiB with its fields.
+pub(crate) const HELD_BYTES_MAX: u64 = 129 << 20;
+
+/// Marks a larger form. `s3s` streams its file, whose length it can tell only if no field follows.
+#[derive(Clone, Copy)]
+pub(crate) struct Streamed;
 
 /// Stands for the name of the file in any field.
 const FILE_NAME: &str = "${filename}";
@@ -19,7 +30,7 @@ pub(crate) struct Form(Vec<(String, String)>);
 
 impl Form {
     /// Reads the fields. Returns them, and the whole body with the name of the file in its places.
-    pub(crate) async fn read(head: &Parts, body: Body) -> S3Result<(Self, Body)> {
+    pub(crate) async fn read(head: &mut Parts, body: Body) -> S3Result<(Self, Body)> {
         let malformed = || {
             s3_error!(
                 MalformedPOSTRequest,
@@ -40,7 +51,7 @@ impl Form {
             .next()
             .map_or("", |it| it.valid());
         let (form, name, end) = Self::parse(text, boundary).ok_or_else(malformed)?;
-        // `s3s` would read the whole file into memory before it refuses.
+        // `s3s` may read the whole file into memory before it refuses.
         if form.field("x-amz-signature").or_else(|| form.field("signature")).is_none() {
             return Err(match form.access_key() {
                 Some(_) => s3_error!(InvalidArgument, "The form has no signature."),
@@ -56,8 +67,18 @@ impl Form {
             return Err(malformed());
         }
         let fields = text[..end].replace(FILE_NAME, name);
-        let begun = Bytes::from([fields.as_bytes(), &begun[end..]].concat());
-        Ok((form, Body::from_stream(stream::iter([Ok(begun)]).chain(body))))
+        let (file, delimiter) = (begun[end..].to_vec(), format!("\r\n--{boundary}"));
+        let length = head.headers.remove(CONTENT_LENGTH);
+        let length = length.and_then(|it| it.to_str().ok()?.parse::<u64>().ok());
+        let Some(length) = length.filter(|it| *it > HELD_BYTES_MAX) else {
+            let fields = stream::iter([Ok(Bytes::from(fields))]);
+            return Ok((form, Body::from_stream(fields.chain(closed(file, body, delimiter)))));
+        };
+        let length = (length - end as u64).saturating_add(fields.len() as u64);
+        head.headers.insert(CONTENT_LENGTH, length.into());
+        head.extensions.insert(Streamed);
+        let begun = stream::iter([Ok(Bytes::from(fields)), Ok(Bytes::from(file))]);
+        Ok((form, Body::from_stream(begun.chain(body))))
     }
 
     /// The fields, the name of the file without its folders, and where the part of the file begins.
@@ -84,4 +105,27 @@ impl Form {
     pub(crate) fn access_key(&self) -> Option<&str> {
         self.field("x-amz-credential").or_else(|| self.field("awsaccesskeyid"))?.split('/').next()
     }
+}
+
+/// The part of the file, of which `begun` has come, and then the end of the form in place of all that follows the file.
+fn closed(
+    begun: Vec<u8>,
+    body: BodyDataStream,
+    delimiter: String,
+) -> impl Stream<Item = Result<Bytes, axum::Error>> {
+    stream::try_unfold(Some((begun, body, delimiter)), |state| async move {
+        let Some((mut held, mut body, delimiter)) = state else { return Ok(None) };
+        while let Some(piece) = body.try_next().await? {
+            held.extend_from_slice(&piece);
+            if held.len() > 2 * FIELDS_BYTES_MAX {
+                let last = held.split_off(held.len() - FIELDS_BYTES_MAX);
+                return Ok(Some((held.into_boxed_slice().into(), Some((last, body, delimiter)))));
+            }
+        }
+        if let Some(at) = held.windows(delimiter.len()).position(|it| it == delimiter.as_bytes()) {
+            held.truncate(at + delimiter.len());
+            held.extend_from_slice(b"--\r\n");
+        }
+        Ok(Some((held.into(), None)))
+    })
 }

@@ -7,7 +7,7 @@ use cluster::request::Trace;
 use files::objects::api::{AccessKeyId, CorsRule, ReadBucket, StorageId};
 use gateway::Gateway;
 use http::request::Parts;
-use http::{Request, Response, StatusCode, header};
+use http::{Method, Request, Response, StatusCode, header};
 use s3s::config::{S3Config, StaticConfigProvider};
 use s3s::service::{S3Service, S3ServiceBuilder};
 use s3s::{Body, HttpError, S3Error, S3Result, s3_error};
@@ -16,7 +16,7 @@ use crate::access::{Gate, Presigned};
 use crate::amend::amend;
 use crate::backend::Dispatcher;
 use crate::cors::CrossOrigin;
-use crate::form::Form;
+use crate::form::{FIELD_BYTES_MAX, FIELDS_BYTES_MAX, Form, HELD_BYTES_MAX, Streamed};
 use crate::public::Anonymous;
 use crate::requests::{access_key, is_form, is_signed};
 use crate::second_pass::SecondPass;
@@ -37,7 +37,10 @@ fn config() -> S3Config {
     // Uploads are streamed, and the quota of the account limits them. The second pass limits other bodies.
     config.put_object_max_size = None;
     config.custom_route_max_body_size = None;
-    config.post_object_max_file_size = 128 << 20;
+    config.post_object_max_file_size = HELD_BYTES_MAX;
+    config.form_max_field_size = FIELD_BYTES_MAX;
+    // The name of the file may have doubled them.
+    config.form_max_fields_size = 2 * FIELDS_BYTES_MAX;
     config
 }
 
@@ -74,6 +77,11 @@ impl Service {
 
     /// The service for a prepared request. `s3s` has no settings for a single request, so one that needs some gets its own.
     fn inner(&self, head: &Parts) -> S3Service {
+        if head.extensions.get::<Streamed>().is_some() {
+            let mut config = config();
+            config.post_object_max_file_size = u64::MAX;
+            return first_pass(&self.gate, config);
+        }
         let Some(SignedInQuery(names)) = head.extensions.get() else { return self.inner.clone() };
         let mut config = config();
         config.unsigned_amz_header_allowlist.clone_from(names);
@@ -151,6 +159,17 @@ impl Service {
                 head.extensions.insert(anonymous);
             }
             None => signed::prepare(head, query, self.objects.client().now())?,
+        }
+        // `s3s` takes more spellings for a form than `is_form` does, and would read one that nobody has checked.
+        let mut kinds = head.headers.get_all(header::CONTENT_TYPE).iter();
+        if head.method == Method::POST
+            && kinds
+                .any(|it| it.as_bytes().to_ascii_lowercase().starts_with(b"multipart/form-data"))
+        {
+            return Err(s3_error!(
+                MethodNotAllowed,
+                "Post a form to its bucket, as multipart/form-data."
+            ));
         }
         Ok(body)
     }

@@ -204,17 +204,22 @@ def accents(s3: Any, box: dict[str, str]) -> None:
 def forms(s3: Any, box: dict[str, str]) -> None:
     """Forms store a file under its name, with their tags and checksums."""
 
-    def post(fields: dict[str, str], *rules: list[str]) -> tuple[int, bytes, Any]:
+    def post(fields: dict[str, str], *rules: list[str], file: str = "sent", end: str = "--line--\r\n") -> tuple[int, bytes, Any]:
         conditions = list(rules) or [["eq", f"${name}", value] for name, value in fields.items()]
         form = s3.generate_presigned_post(**box, Key="in/${filename}", Fields=dict(fields), Conditions=conditions)
-        parts = [f'name="{name}"\r\n\r\n{value}' for name, value in form["fields"].items()] + ['name="file"; filename="é.txt"\r\n\r\nsent']
-        body = "".join(f"--line\r\nContent-Disposition: form-data; {it}\r\n" for it in parts) + "--line--\r\n"
+        parts = [f'name="{name}"\r\n\r\n{value}' for name, value in form["fields"].items()]
+        parts += [f'name="file"; filename="é.txt"\r\n\r\n{file}']
+        body = "".join(f"--line\r\nContent-Disposition: form-data; {it}\r\n" for it in parts) + end
         return send("POST", form["url"], body.encode(), {"Content-Type": "multipart/form-data; boundary=line"})
 
     assert post({"acl": "public-read"})[0] == 400 == post({"x-amz-checksum-crc32": "AAAAAQ=="})[0]
     assert post({"x-amz-checksum-sha512": "AAAA"})[0] == 501 and post({"Expires": "0"})[0] == 204
     for kind, status in [("audio/webm;codecs=vp8,opus", 204), ("text/html", 403), ("audio/ogg,text/html", 403)]:
         assert post({"Content-Type": kind}, ["starts-with", "$Content-Type", "audio/"])[0] == status, kind
+    button = '--line\r\nContent-Disposition: form-data; name="submit"\r\n\r\nUpload\r\n--line--\r\n'
+    for size, end in [(0, button), (300_000, button), (4, "--line--"), (130 << 20, "--line--\r\n")]:
+        assert post({}, file="x" * size, end=end)[0] == 204, size
+        assert s3.head_object(**box, Key="in/é.txt")["ContentLength"] == size
     tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
     status, body, _ = post({"tagging": tags, "success_action_status": "201"})
     assert status == 201 and "<Key>in/é.txt</Key>" in body.decode(), body
