@@ -5,14 +5,14 @@ use http::{HeaderName, StatusCode};
 use s3s::{S3Error, S3ErrorCode};
 
 /// The S3 error for a problem.
-pub(crate) fn failed(problem: Problem) -> S3Error {
+pub(crate) fn failed(mut problem: Problem) -> S3Error {
     let code = code(&problem);
     if code == S3ErrorCode::InternalError {
         tracing::warn!(code = problem.class.code, error = problem.detail, "S3 request failed");
     }
     // `s3s` cannot write control characters, which keys may have.
-    let mut error =
-        S3Error::with_message(code, problem.detail.replace(char::is_control, "\u{fffd}"));
+    problem.detail.retain(|it| !it.is_control());
+    let mut error = S3Error::with_message(code, problem.detail);
     match problem.class.code {
         // Clients repeat what fails with 507.
         "storage_quota" => error.set_status_code(StatusCode::FORBIDDEN),
