@@ -5,7 +5,9 @@ use std::fmt::Write;
 use bytes::Bytes;
 use cluster::request::Trace;
 use http::{HeaderValue, Response, StatusCode};
-use s3s::dto::{CompleteMultipartUploadOutput, CreateMultipartUploadOutput};
+use s3s::dto::{
+    CompleteMultipartUploadOutput, CreateMultipartUploadOutput, GetObjectTaggingOutput,
+};
 use s3s::header::X_AMZ_REQUEST_ID;
 use s3s::xml::{Serialize, Serializer};
 use s3s::{Body, S3Error, S3Response, S3Result};
@@ -48,6 +50,13 @@ pub(crate) fn written_completion(
     response: S3Response<CompleteMultipartUploadOutput>,
 ) -> S3Result<S3Response<CompleteMultipartUploadOutput>> {
     write(response, |it| (it.key, it.location) = (None, None))
+}
+
+/// Writes the tags of an object, and leaves the header of its version to `s3s`.
+pub(crate) fn written_tags(
+    response: S3Response<GetObjectTaggingOutput>,
+) -> S3Result<S3Response<GetObjectTaggingOutput>> {
+    write(response, |it| it.tag_set.clear())
 }
 
 /// Corrects a response. The content of an object is a stream, and stays as it is.

@@ -14,7 +14,7 @@ use s3s::dto::*;
 use s3s::{S3, S3Request, S3Response, S3Result};
 
 use crate::access::{admitted, owner};
-use crate::amend::{written, written_completion, written_creation};
+use crate::amend::{written, written_completion, written_creation, written_tags};
 use crate::fields::judge;
 
 /// Serves operations with the object storage of the account that has signed them.
@@ -176,7 +176,7 @@ operations! {
     get_object_tagging: GetObjectTaggingInput => GetObjectTaggingOutput {
         reads bucket key version_id;
         judges expected_bucket_owner request_payer;
-        is written;
+        is written_tags;
     }
     head_bucket: HeadBucketInput => HeadBucketOutput {
         reads bucket;
