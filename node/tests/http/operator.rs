@@ -86,7 +86,7 @@ async fn probes_keep_what_was_written_last() {
 #[tokio::test]
 async fn what_is_not_there_is_not_found() {
     let rig = rig().await;
-    assert_eq!(listed(&rig, "dead-letters", "letters").await, [Value::Null; 0]);
+    assert_eq!(listed(&rig, "dead-letters", "letters").await, []);
     let id = "0".repeat(26);
     let cases = [
         ("GET /v1/operator/shards/4/quarantined".to_owned(), "shard_unknown"),
