@@ -168,6 +168,18 @@ fn lists(user: UserId) -> Vec<List> {
     ]
 }
 
+async fn schedule_a_report(rig: &Rig, ann: &User, user: UserId) {
+    let queue = QueueId::of_account(user, "reports").expect("a name");
+    let open = OpenQueue { queue, settings: QueueSettings::default(), labels: Vec::new() };
+    let to = Address { kind: QueueOwners::TAG, key: QueueOwnerId(user.0).to_bytes() };
+    let request = Request { to, tag: OpenQueue::TAG, body: open.encoded(Release::NEWEST) };
+    let opened = rig.client.command(Caller::Operator, None, request).await;
+    assert!(matches!(opened, Answered::Outcome(Outcome::Reply(_))), "{opened:?}");
+    let schedule = json!({ "queue": "reports", "start": "2060-12-31T08:00" });
+    let set = send(rig, "PUT /v1/me/schedules/report", &ann.token, &schedule).await;
+    assert_eq!(set.status, 200, "{set:?}");
+}
+
 #[tokio::test]
 async fn a_deleted_account_leaves_nothing_behind() {
     let rig = rig().await;
@@ -194,15 +206,7 @@ async fn a_deleted_account_leaves_nothing_behind() {
     assert_eq!(rig.send(ask("GET /l/spring")).await.status, 302);
 
     let user: UserId = ann.id.parse().expect("an id");
-    let queue = QueueId::of_account(user, "reports").expect("a name");
-    let open = OpenQueue { queue, settings: QueueSettings::default(), labels: Vec::new() };
-    let to = Address { kind: QueueOwners::TAG, key: QueueOwnerId(user.0).to_bytes() };
-    let request = Request { to, tag: OpenQueue::TAG, body: open.encoded(Release::NEWEST) };
-    let opened = rig.client.command(Caller::Operator, None, request).await;
-    assert!(matches!(opened, Answered::Outcome(Outcome::Reply(_))), "{opened:?}");
-    let schedule = json!({ "queue": "reports", "start": "2060-12-31T08:00" });
-    let set = send(&rig, "PUT /v1/me/schedules/report", &ann.token, &schedule).await;
-    assert_eq!(set.status, 200, "{set:?}");
+    schedule_a_report(&rig, &ann, user).await;
 
     // No channel for mails is configured here: the code for the address becomes a dead letter.
     let mail = json!({ "address": { "mail": { "address": "ann@example.org" } } });

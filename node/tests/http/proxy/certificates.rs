@@ -329,7 +329,9 @@ async fn an_existing_account_gets_the_contact_of_the_settings() {
             .route("/account", post(update))
     })
     .await;
-    let key = BASE64URL_NOPAD.encode(&rcgen::KeyPair::generate().unwrap().serialize_der());
+    let key = BASE64URL_NOPAD.encode(
+        &rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_der(),
+    );
     let directory = format!("{base}/dir");
     let stored =
         json!({ "id": format!("{base}/account"), "key_pkcs8": key, "directory": directory });

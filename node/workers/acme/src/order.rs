@@ -112,8 +112,7 @@ impl Attempt {
                 .unwrap_or("the order is invalid".into()));
         }
 
-        let (mut params, key) =
-            (CertificateParams::new([self.host.clone()])?, KeyPair::generate()?);
+        let (mut params, key) = (CertificateParams::new([self.host.clone()])?, new_key()?);
         params.distinguished_name = DistinguishedName::new();
         order.finalize_csr(params.serialize_request(&key)?.der()).await?;
         let pem = order.poll_certificate(&POLLING).await?;
@@ -138,8 +137,7 @@ impl Attempt {
         if answer.as_str().len() > ANSWER_BYTES_MAX {
             return Err("the token of the challenge is too long".into());
         }
-        let (mut params, key) =
-            (CertificateParams::new([self.host.clone()])?, KeyPair::generate()?);
+        let (mut params, key) = (CertificateParams::new([self.host.clone()])?, new_key()?);
         params.custom_extensions =
             vec![CustomExtension::new_acme_identifier(answer.digest().as_ref())];
         let chain = certified(vec![params.self_signed(&key)?.der().to_vec()], &key)?;
@@ -175,4 +173,9 @@ async fn reason(order: &mut Order) -> Option<Failed> {
 fn certified(chain: Vec<Vec<u8>>, key: &KeyPair) -> Result<CertifiedChain, Failed> {
     let expires_at = Leaf::of(&chain).ok_or("the certificate is malformed")?.expires_at;
     Ok(CertifiedChain { chain, key: key.serialize_der(), expires_at })
+}
+
+/// A key for a certificate. Handshakes with P-256 are much faster than with the library's default, P-384.
+fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }

@@ -243,7 +243,7 @@ async fn stored_bytes_do_not_change() {
         (Record { fence: Fence::default(), time: Time(3), writes }, Vec::new());
     append(&mut chunk, &record.encode());
     let (hash, _) = archive.put_chunk(&chunk).await.unwrap();
-    assert_eq!(archive.chunk(&hash).await.unwrap(), [record]);
+    assert_eq!(archive.chunk(&hash).await.unwrap(), std::slice::from_ref(&record));
     let shards = vec![ShardBackup { log: vec![hash.clone()], ..ShardBackup::default() }];
     archive
         .put_manifest(&Manifest { release: 3, until: Time(3), shards, ..Manifest::default() })
@@ -254,14 +254,27 @@ async fn stored_bytes_do_not_change() {
 
     let paths = [
         Object::Manifest { from: Time(0), until: Time(3) }.path(),
-        Object::Chunk(hash).path(),
+        Object::Chunk(hash.clone()).path(),
         blob.path(),
     ];
-    let stored =
-        paths.map(|it| format!("{it} {}\n", hex(&fs::read(folder.join(it.as_ref())).unwrap())));
+    let stored = paths
+        .each_ref()
+        .map(|it| format!("{it} {}\n", hex(&fs::read(folder.join(it.as_ref())).unwrap())));
     let golden = FolderPath::new(env!("CARGO_MANIFEST_DIR")).join("golden/archive.hex");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         fs::write(&golden, stored.concat()).unwrap();
     }
-    assert_eq!(fs::read_to_string(golden).unwrap(), stored.concat(), "write a new layout instead");
+    let golden = fs::read_to_string(golden).unwrap();
+    let [manifest, chunk, blob] = golden.split_inclusive('\n').collect::<Vec<_>>()[..] else {
+        panic!("expected three files in {golden}");
+    };
+    assert_eq!([manifest, blob], [&stored[0], &stored[2]], "write a new layout instead");
+
+    // A compressor may choose other matches in the same format, so the released chunk is read instead.
+    let (path, digits) = chunk.trim_end().split_once(' ').unwrap();
+    assert_eq!(path, paths[1].as_ref());
+    let byte = |at: usize| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
+    fs::write(folder.join(path), (0..digits.len()).step_by(2).map(byte).collect::<Vec<_>>())
+        .unwrap();
+    assert_eq!(archive.chunk(&hash).await.unwrap(), [record]);
 }

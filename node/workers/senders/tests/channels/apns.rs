@@ -9,7 +9,7 @@ use social::notifications::api::Address;
 use crate::rig::{Rig, file, outcome};
 
 async fn rig(answer: impl Fn(&Received) -> Option<Reply> + Send + Sync + 'static) -> Rig {
-    let key = KeyPair::generate().expect("a key").serialize_pem();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key").serialize_pem();
     Rig::start(answer, |sink, mut settings| {
         settings.apns_url = sink.url();
         settings.apns_key_file = file(&key);

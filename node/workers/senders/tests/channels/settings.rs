@@ -21,7 +21,7 @@ fn open(told: &[(&str, String)]) -> Result<Senders, String> {
 #[tokio::test]
 async fn wrong_settings_are_refused_with_reasons() {
     let text = str::to_owned;
-    let key = file(&KeyPair::generate().unwrap().serialize_pem());
+    let key = file(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_pem());
     let site = ("public_url", text("https://roost.example"));
     let relay = ("mail_relay", text("smtp://127.0.0.1:25"));
     let cases: [(&[(&str, String)], &str); 18] = [
