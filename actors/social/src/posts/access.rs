@@ -147,11 +147,7 @@ impl Reader {
     }
 
     /// Whether an account is locked, and the reader is neither that account nor one of its followers.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
-    pub fn is_locked_out(&self, of: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    pub(crate) fn is_locked_out(&self, of: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
         let is_locked =
             self.ask(vec![(of, Profile {})], cx)?.into_iter().flatten().any(|it| it.is_locked);
         let Some(user) = self.user.filter(|_| is_locked) else { return Ok(is_locked) };
@@ -262,22 +258,14 @@ pub fn look_up(
 }
 
 /// Whether one of some posts is not public.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
-pub fn has_private(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<bool, Stop> {
+pub(crate) fn has_private(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<bool, Stop> {
     let (found, _) = look_up_unchecked(posts, [], cx)?;
     Ok(found.values().any(|it| it.visibility != Visibility::Public))
 }
 
 /// Which of some readers may read other posts among `posts` than a caller without an account: all if a post is not
 /// public, and otherwise those on the other side of a block. It asks each author, not each reader.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
-pub fn differing_readers(
+pub(crate) fn differing_readers(
     posts: &[PostRef],
     readers: &[Id],
     cx: &mut Operating<'_>,
@@ -294,11 +282,7 @@ pub fn differing_readers(
 
 /// The comments with a block between their writer and the author whom they answer, as it was a second ago at most.
 /// Threads show them to nobody.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
-pub fn blocked_answers<'a>(
+pub(crate) fn blocked_answers<'a>(
     cards: impl Iterator<Item = &'a PostCard> + Clone,
     cx: &mut Operating<'_>,
 ) -> Result<BTreeSet<PostId>, Stop> {

@@ -8,15 +8,14 @@ use entity::{Id, Time, contract, data};
 use files::media::api::DESCRIPTION_CHARS_MAX;
 pub use markup::{MENTIONS_MAX, TAG_CHARS_MAX, TAGS_MAX, TagName, mentions, tags};
 
-pub use crate::posts::access::{
-    IsFollowed, IsFollowedBy, Reader, blocked_answers, differing_readers, has_private, look_up,
-    read_post,
-};
+pub use crate::posts::access::{IsFollowed, IsFollowedBy, Reader, look_up, read_post};
+pub(crate) use crate::posts::access::{blocked_answers, differing_readers, has_private};
 pub use crate::posts::attach::NewAttachment;
 pub use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
 pub use crate::posts::attachment_pages::{AttachmentsPage, PageAttachments, PostAttachments};
 pub use crate::posts::backfill::{MeasureGap, PostIds, PostIdsPage};
-pub use crate::posts::card::{PostCard, cards, current_cards, current_posts, look_up_for_feed};
+pub use crate::posts::card::{PostCard, cards, current_cards};
+pub(crate) use crate::posts::card::{current_posts, look_up_for_feed};
 pub use crate::posts::edit::{ChangePost, NarrowPost};
 pub use crate::posts::events::{
     PostCommented, PostDeleted, PostEdited, PostMentioned, PostNarrowed, PostPublished,

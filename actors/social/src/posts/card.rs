@@ -75,11 +75,7 @@ pub fn current_cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<Po
 }
 
 /// As [`look_up`], but past the read cache.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
-pub fn current_posts(
+pub(crate) fn current_posts(
     posts: &[PostRef],
     cx: &mut Operating<'_>,
 ) -> Result<BTreeMap<PostId, PostView>, Stop> {
@@ -144,11 +140,7 @@ impl PostCard {
 
 /// Reads the posts of a feed that are for the caller, and the profiles of some users in the same step. Feeds know the
 /// blocks of their owners, so those are not asked for.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
-pub fn look_up_for_feed(
+pub(crate) fn look_up_for_feed(
     posts: &[PostRef],
     users: impl IntoIterator<Item = UserId>,
     cx: &mut Operating<'_>,
