@@ -83,7 +83,7 @@ fn with_status(status: StatusCode, body: Body) -> Response {
 
 fn redirect(to: &Redirect) -> Result<Response, Problem> {
     let status = StatusCode::from_u16(to.status.into()).expect("they are HTTP statuses");
-    let location = HeaderValue::from_str(&to.location);
+    let location = HeaderValue::from_bytes(to.location.as_bytes());
     let location = location.map_err(|_not_ascii| {
         INTERNAL.because("The address cannot be written into a header. Report it.")
     })?;

@@ -138,7 +138,7 @@ async fn hidden_users_are_left_out_of_full_pages() {
     let page = get(&rig, &ann, &comments).await;
     assert_eq!(page["items"][1]["card"]["body"], "4", "{page}");
     assert_eq!(handles(&rig, &ann, &format!("{of}/reactions/like?limit=1")).await, ["bob"]);
-    let actors = json!([{ "user": bob.id, "handle": "bob" }]);
+    let actors = json!([{ "user": bob.id, "handle": "bob", "display_name": null }]);
     becomes(&rig, &ann, "/v1/me/notifications", ("/items/0/actors", actors.clone())).await;
     becomes(&rig, &ann, "/v1/me/notifications", ("/items/1/actors", actors)).await;
     assert_eq!(handles(&rig, &eve, &format!("{of}/reactions/like")).await.len(), 2, "unnoticed");

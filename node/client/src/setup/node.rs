@@ -112,7 +112,7 @@ impl Operator {
             eprintln!("Ordering a certificate for {host}.");
             let ordered = timeout(ORDER_MAX, self.order(host)).await;
             ordered.unwrap_or(Err("the order does not end".into())).map_err(|why| {
-                format!("setup_certificate_failed: {host}: {why}\nCheck that the host leads to this machine, and that its ports 80 and 443 are open.")
+                format!("setup_certificate_failed: {host}: {why}\nCheck that this machine reaches the authority, that the host leads to this machine, and that its ports 80 and 443 are open.")
             })?;
         }
         Ok(())

@@ -21,7 +21,7 @@ use super::routes::FREE;
 use super::rules::{Enforced, Rules, counters};
 use super::standing::{Standing, seconds};
 use super::table::Table;
-use super::upkeep::{TASKS, keep};
+use super::upkeep::{TASKS, keep, learn_rules};
 use super::visitor::{Asked, Visitor};
 use crate::admission::Target;
 use crate::ports::Ports;
@@ -91,10 +91,11 @@ impl Limiter {
         Self(Arc::new(inner))
     }
 
-    /// Sets the other names of routes, before the first request.
+    /// Sets the other names of routes, before the first request, and begins to learn the rules of operators.
     pub(crate) fn set_aliases(&self, aliases: Vec<Alias>) {
         let rules = Rules::new(&self.0.settings, Vec::new(), aliases.into(), &self.0.requests);
         self.0.rules.with(|it| *it = Arc::new(rules));
+        self.0.client.supervisor().spawn(TASKS, learn_rules(self.clone()));
     }
 
     /// How often rules were applied.

@@ -12,8 +12,8 @@ use cluster::request::Answer;
 use entity::operation::Request;
 use entity::registry::Outcome;
 use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release, Time};
-use futures::StreamExt;
 use futures::stream::iter;
+use futures::{FutureExt, StreamExt};
 use tokio::time::timeout;
 
 use super::Limiter;
@@ -37,6 +37,9 @@ const TICKS_OF_FIGURES: u64 = 100;
 /// Idle time since the last request after which the background work ends.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 
+/// How often a node that starts asks for the rules, once a second. Later, requests make it ask.
+const FIRST_ATTEMPTS: u32 = 60;
+
 /// What the supervisor calls this work.
 pub(super) const TASKS: &str = "rate-limits";
 
@@ -46,7 +49,7 @@ pub(super) async fn keep(limiter: Limiter) {
         (limiter.0.client.router().peers().context(), limiter.0.client.supervisor());
     for tick in 0_u64.. {
         if tick.is_multiple_of(TICKS_OF_RULES) {
-            supervisor.spawn(TASKS, follow_rules(limiter.clone()));
+            supervisor.spawn(TASKS, follow_rules(limiter.clone()).map(drop));
         }
         if tick.is_multiple_of(TICKS_OF_FIGURES) {
             supervisor.spawn(TASKS, report_to_operators(limiter.clone()));
@@ -85,15 +88,26 @@ async fn settle(limiter: &Limiter, id: base::limits::api::CounterId, report: Set
     });
 }
 
-/// Learns which rules operators have set. While that is not known, those that were known before hold.
-async fn follow_rules(limiter: Limiter) {
+/// Learns the rules of operators at the start, so that they hold for the first requests too.
+pub(super) async fn learn_rules(limiter: Limiter) {
+    let context = limiter.0.client.router().peers().context();
+    for _ in 0..FIRST_ATTEMPTS {
+        if follow_rules(limiter.clone()).await.is_some() {
+            return;
+        }
+        context.sleep(ANSWER_TIMEOUT).await;
+    }
+}
+
+/// Learns which rules operators have set. While that is not known, it yields none, and those that were known before hold.
+async fn follow_rules(limiter: Limiter) -> Option<()> {
     let to = Address { kind: RuleBooks::TAG, key: BookId::ONLY.to_bytes() };
     let body = ListRules {}.encoded(Release::NEWEST);
     let request = Request { to, tag: ListRules::TAG, body };
     let asking = limiter.0.client.ask_recent(Caller::Operator, vec![request]);
-    let Ok(mut answers) = timeout(answer_timeout(&limiter), asking).await else { return };
-    let Some(Answer::Outcome(Outcome::Reply(bytes))) = answers.pop() else { return };
-    let Ok(RuleList { rules }) = RuleList::decode(&bytes) else { return };
+    let mut answers = timeout(answer_timeout(&limiter), asking).await.ok()?;
+    let Answer::Outcome(Outcome::Reply(bytes)) = answers.pop()? else { return None };
+    let RuleList { rules } = RuleList::decode(&bytes).ok()?;
     let known = limiter.0.rules.with(|it| Arc::clone(it));
     if known.is_outdated(&rules) {
         let changed =
@@ -101,6 +115,7 @@ async fn follow_rules(limiter: Limiter) {
         tracing::info!(rules = changed.iter().count(), "rate limits changed");
         limiter.0.rules.with(|it| *it = Arc::new(changed));
     }
+    Some(())
 }
 
 /// Reports to operators how often each rule was applied.

@@ -68,7 +68,7 @@ impl Negotiation {
                 && let Ok(tags) = str::from_utf8(value.as_bytes())
             {
                 let tags = tags.replace(QUOTED_MARK, "\"").replace(BARE_MARK, "");
-                *value = HeaderValue::try_from(tags).expect("it was a value");
+                *value = HeaderValue::try_from(tags.into_bytes()).expect("it was a value");
             }
         }
         let accepts_gzip = head.method != Method::HEAD && gateway::accepts_gzip(&head.headers);

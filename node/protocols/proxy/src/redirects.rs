@@ -59,7 +59,8 @@ fn count_hop(head: &mut Parts) -> Option<Response<Body>> {
 
 fn redirect(status: StatusCode, location: String) -> Response<Body> {
     let mut response = Response::new(Body::empty());
-    let location = HeaderValue::try_from(location).expect("a URI has no control characters");
+    let location =
+        HeaderValue::try_from(location.into_bytes()).expect("a URI has no control characters");
     *response.status_mut() = status;
     response.headers_mut().insert(LOCATION, location);
     response

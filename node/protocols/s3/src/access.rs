@@ -16,6 +16,7 @@ use gateway::keys::ScopeForm;
 use http::HeaderMap;
 use s3s::access::{S3Access, S3AccessContext};
 use s3s::auth::{S3Auth, SecretKey};
+use s3s::dto::GetObjectInput;
 use s3s::path::S3Path;
 use s3s::{S3Request, S3Result, s3_error};
 
@@ -23,6 +24,7 @@ use crate::backend::Backend;
 use crate::errors::failed;
 use crate::fields::judge_names;
 use crate::public::{Anonymous, Policy};
+use crate::reading::Overrides;
 use crate::second_pass::FirstPass;
 use crate::text::read_query;
 
@@ -155,6 +157,11 @@ impl S3Auth for Gate {
 
 #[async_trait::async_trait]
 impl S3Access for Gate {
+    async fn get_object(&self, request: &mut S3Request<GetObjectInput>) -> S3Result<()> {
+        request.extensions.insert(Overrides::default().swap(&mut request.input));
+        Ok(())
+    }
+
     async fn check(&self, cx: &mut S3AccessContext<'_>) -> S3Result<()> {
         let query = read_query(cx.uri().query().unwrap_or_default())
             .ok_or_else(|| s3_error!(InvalidURI))?;

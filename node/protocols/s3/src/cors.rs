@@ -57,7 +57,7 @@ impl CrossOrigin {
         let Some(rule) = self.rule(rules) else { return false };
         let mut set = |name: HeaderName, text: String| {
             // What was stored as a rule may be no header.
-            if let Ok(value) = HeaderValue::from_str(&text) {
+            if let Ok(value) = HeaderValue::from_bytes(text.as_bytes()) {
                 headers.insert(name, value);
             }
         };

@@ -52,7 +52,9 @@ pub(crate) fn with_headers(
     mut error: S3Error,
     headers: impl IntoIterator<Item = (HeaderName, Option<String>)>,
 ) -> S3Error {
-    let headers = headers.into_iter().filter_map(|(name, it)| Some((name, it?.try_into().ok()?)));
+    let headers = headers
+        .into_iter()
+        .filter_map(|(name, it)| Some((name, it?.into_bytes().try_into().ok()?)));
     error.set_headers(headers.collect());
     error
 }

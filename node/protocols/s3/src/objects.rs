@@ -93,8 +93,9 @@ pub(crate) fn read_notes(
         cache_control,
         expires,
     ];
-    let are_headers = values.into_iter().flatten().all(|it| HeaderValue::try_from(it).is_ok())
-        && metadata.iter().all(|it| HeaderName::try_from(&it.name).is_ok());
+    let are_headers =
+        values.into_iter().flatten().all(|it| HeaderValue::from_bytes(it.as_bytes()).is_ok())
+            && metadata.iter().all(|it| HeaderName::try_from(&it.name).is_ok());
     if !are_headers {
         return Err(s3_error!(InvalidArgument, "A field cannot be sent as a header."));
     }

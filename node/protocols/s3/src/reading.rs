@@ -3,13 +3,15 @@
 use std::ops;
 
 use files::objects::api::{
-    Checksum, Content, FindObject, FoundObject, ListVersions, Object, ObjectPlace, PageVersions,
-    StorageId, TextPair,
+    Checksum, Content, FindObject, FoundObject, ListVersions, Object, ObjectHeaders, ObjectPlace,
+    PageVersions, StorageId, TextPair,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use http::header::{
-    ALLOW, CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE, ETAG, EXPIRES, LAST_MODIFIED,
+    ALLOW, CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_TYPE,
+    ETAG, EXPIRES, LAST_MODIFIED,
 };
+use http::{HeaderMap, HeaderName};
 use s3s::dto::{
     GetObjectInput, GetObjectOutput, HeadObjectInput, HeadObjectOutput, Metadata, Range,
     StreamingBlob,
@@ -101,6 +103,43 @@ macro_rules! found {
     }};
 }
 
+/// The headers that a `GET` wants in place of the stored ones. They pass `s3s` by, which would refuse all but ASCII.
+#[derive(Clone, Default)]
+pub(crate) struct Overrides([Option<String>; 5]);
+
+impl Overrides {
+    /// Exchanges them with those of an input.
+    pub(crate) fn swap(mut self, input: &mut GetObjectInput) -> Self {
+        let fields = [
+            &mut input.response_cache_control,
+            &mut input.response_content_disposition,
+            &mut input.response_content_encoding,
+            &mut input.response_content_language,
+            &mut input.response_content_type,
+        ];
+        self.0.iter_mut().zip(fields).for_each(|(own, field)| std::mem::swap(own, field));
+        self
+    }
+}
+
+/// The headers that were stored with an object. The fields of `s3s` for them hold only ASCII.
+fn stored_headers(stored: ObjectHeaders) -> S3Result<HeaderMap> {
+    let texts = [
+        (CACHE_CONTROL, stored.cache_control),
+        (CONTENT_ENCODING, stored.content_encoding),
+        (CONTENT_LANGUAGE, stored.content_language),
+        (CONTENT_TYPE, stored.content_type.or_else(|| Some(UNTYPED.to_owned()))),
+        (EXPIRES, stored.expires),
+    ];
+    let values = texts.into_iter().filter_map(|(name, it)| Some((name, it?.into_bytes())));
+    let disposition = stored.content_disposition.map(|it| (CONTENT_DISPOSITION, header_bytes(&it)));
+    let header = |(name, bytes): (HeaderName, Vec<u8>)| match bytes.try_into() {
+        Ok(value) => Ok((name, value)),
+        Err(_invalid) => Err(s3_error!(InvalidArgument, "The {name} cannot be sent as a header.")),
+    };
+    values.chain(disposition).map(header).collect()
+}
+
 /// Makes the response, with the fields that both have.
 macro_rules! describe {
     ($output:expr, $input:expr, $object:expr, $slice:expr) => {{
@@ -112,25 +151,13 @@ macro_rules! describe {
         $output.last_modified = Some(timestamp(object.modified_at));
         let has_version = object.is_versioned || $input.version_id.is_some();
         $output.version_id = has_version.then(|| write_version(object.version_name()));
-        let headers = object.headers;
-        $output.content_type = headers.content_type.or_else(|| Some(UNTYPED.to_owned()));
-        $output.content_encoding = headers.content_encoding;
-        $output.content_language = headers.content_language;
-        $output.cache_control = headers.cache_control;
-        $output.expires = headers.expires;
         $output.metadata = Some(write_metadata(object.metadata));
         $output.parts_count = $slice.parts_count;
         if $input.checksum_mode.is_some() && $slice.checksum.is_some() {
             set_checksum!($output, $slice.checksum.as_ref());
             $output.checksum_type = object.checksum.as_ref().map(type_of);
         }
-        // Its field holds only UTF-8.
-        let disposition = headers.content_disposition.map(|it| header_bytes(&it).try_into());
-        let disposition = disposition.transpose().map_err(|_invalid| {
-            s3_error!(InvalidArgument, "The Content-Disposition cannot be sent as a header.")
-        })?;
-        let disposition = disposition.map(|it| (CONTENT_DISPOSITION, it));
-        S3Response::with_headers($output, disposition.into_iter().collect())
+        S3Response::with_headers($output, stored_headers(object.headers)?)
     }};
 }
 
@@ -201,8 +228,9 @@ impl Backend {
 
     pub(crate) async fn get_object(
         &self,
-        request: S3Request<GetObjectInput>,
+        mut request: S3Request<GetObjectInput>,
     ) -> S3Result<S3Response<GetObjectOutput>> {
+        request.extensions.remove::<Overrides>().unwrap_or_default().swap(&mut request.input);
         let (owner, mut input) = (owner(&request)?, request.input);
         let found: FoundObject = found!(self, owner, input);
         let range = input.range.filter(|_| is_range_current(&request.headers, &found.object));

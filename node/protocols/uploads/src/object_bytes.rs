@@ -141,7 +141,7 @@ fn with_status(status: StatusCode, body: Body) -> Response {
 
 /// A text as the value of a header.
 pub fn ascii(text: &str) -> HeaderValue {
-    HeaderValue::from_str(text).expect("it is ASCII without control characters")
+    HeaderValue::from_bytes(text.as_bytes()).expect("it has no control characters")
 }
 
 #[cfg(test)]

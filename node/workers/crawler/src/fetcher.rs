@@ -62,7 +62,7 @@ impl Fetcher {
         let mut request =
             Request::get(url).header(USER_AGENT, &self.agent).header(ACCEPT_ENCODING, "gzip");
         for (name, value) in headers {
-            request = value.iter().fold(request, |it, value| it.header(name, value));
+            request = value.iter().fold(request, |it, value| it.header(name, value.as_bytes()));
         }
         let request =
             request.body(Bytes::new()).map_err(|it| FetchError::Connection(it.to_string()))?;

@@ -119,7 +119,7 @@ fn header_map(pairs: Vec<(String, String)>) -> Result<HeaderMap, String> {
     let mut headers = HeaderMap::new();
     for (name, value) in pairs {
         let invalid = || format!("The header {name:?} is invalid.");
-        let value = HeaderValue::try_from(value);
+        let value = HeaderValue::try_from(value.into_bytes());
         let (name, value) = HeaderName::try_from(&name).ok().zip(value.ok()).ok_or_else(invalid)?;
         if !FRAMING.contains(&name.as_str()) {
             headers.try_append(name, value).map_err(|_full| "There are too many headers.")?;

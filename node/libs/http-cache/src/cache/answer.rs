@@ -76,5 +76,5 @@ fn respond(status: StatusCode, headers: HeaderMap, body: Body) -> Response<Body>
 }
 
 fn text(text: &str) -> HeaderValue {
-    HeaderValue::from_str(text).expect("it is ASCII")
+    HeaderValue::from_bytes(text.as_bytes()).expect("it has no control characters")
 }

@@ -172,7 +172,8 @@ fn answer(status: StatusCode, headers: impl IntoIterator<Item = (HeaderName, Str
     let mut response = Response::new(Body::empty());
     *response.status_mut() = status;
     for (name, value) in headers {
-        let value = HeaderValue::from_str(&value).expect("it is ASCII, or has come as a header");
+        let value = HeaderValue::from_bytes(value.as_bytes())
+            .expect("it is ASCII, or has come as a header");
         response.headers_mut().insert(name, value);
     }
     response
