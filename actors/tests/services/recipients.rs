@@ -5,6 +5,10 @@ use std::time::Duration;
 use actors::accounts::api::{
     Digest, EndAllSessions, EndSession, RotateSession, SESSION_TTL, SessionId, StartSession, UserId,
 };
+use actors::accounts::api::SetStanding;
+use actors::accounts::api::Standing::{Active, Suspended};
+use actors::chat::api::{Append, ConversationId, CreateConversation, Invite, Join, NOTIFY_AFTER};
+use actors::follows::api::{AcceptAll, FollowerId, RequestFollow};
 use actors::notifications::add_address::AddAddress;
 use actors::notifications::api::{
     ACTORS_MAX, Address, Delivery, DispatcherId, InboxId, JoinAllTopic, Language, ListDeliveries,
@@ -14,7 +18,7 @@ use actors::notifications::api::{
 use actors::page::PageLimit;
 use actors::posts::api::{AuthorId, SetSuspended};
 use entity::{Caller, Id, Operation, Release};
-use serde_json::json;
+use serde_json::{from_value, json};
 
 use crate::feeds::{follow, user, world};
 use crate::notifications::{ask, listed, publish, tell};
@@ -153,6 +157,39 @@ fn a_large_group_does_not_count_a_suspended_account() {
         let Ok(list) = world.ask(&InboxId(ANN), &list);
         let counts =
             list.items.iter().map(|it| it.line.actors.len() as u128 + u128::from(it.line.others));
+        assert_eq!(counts.collect::<Vec<_>>(), [count; 3]);
+    }
+}
+
+#[test]
+fn requests_and_chat_count_a_suspended_account_once_or_not_at_all() {
+    let others = ACTORS_MAX as u128 + 3;
+    let (mut world, chat) = (world(0, 1..2 + others), ConversationId(Id(7)));
+    let group = from_value::<CreateConversation>(json!({ "kind": "group", "name": "Tea" }));
+    world.call_as(&Caller::Account(ANN.0), &chat, &group.unwrap()).unwrap();
+    for other in (2..2 + others).map(user) {
+        world.call_as(&Caller::Account(ANN.0), &chat, &Invite { user: other }).unwrap();
+        world.call_as(&Caller::Account(other.0), &chat, &Join {}).unwrap();
+        world.call(&FollowerId(other), &RequestFollow { user: ANN }).unwrap();
+        world.call(&FollowerId(ANN), &RequestFollow { user: other }).unwrap();
+        world.settle();
+        world.call(&FollowerId(other), &AcceptAll {}).unwrap();
+    }
+    // User 2 writes twice.
+    for (id, number) in [2].into_iter().chain(2..2 + others).enumerate() {
+        let message =
+            json!({ "client_id": id.to_string(), "body": "Hi", "mentions": [], "files": [] });
+        let append = from_value::<Append>(message).unwrap();
+        world.call_as(&Caller::Account(user(number).0), &chat, &append).unwrap();
+        world.pass(2 * NOTIFY_AFTER);
+    }
+    for (standing, count) in [(Suspended, others - 1), (Active, others)] {
+        world.call(&user(2), &SetStanding { standing }).unwrap();
+        world.pass(10 * MINUTE);
+        let list = ListNotifications { cursor: None, limit: PageLimit::default() };
+        let Ok(list) = world.ask(&InboxId(ANN), &list);
+        let lines = list.items.iter().map(|it| &it.line);
+        let counts = lines.map(|it| it.actors.len() as u128 + u128::from(it.others));
         assert_eq!(counts.collect::<Vec<_>>(), [count; 3]);
     }
 }

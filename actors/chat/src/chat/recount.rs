@@ -9,7 +9,7 @@ use crate::chat::suspension::{continue_with, is_suspended};
 use crate::chat::tables::{ClientIds, Uncounted};
 use crate::chat::unread::{count_mentions, discount_mentions};
 
-/// A command ends after this many messages and mentions together. Each writes about a kilobyte at most.
+/// A command ends after this many messages, mentions and notifications together. Each writes about a kilobyte at most.
 const PAGE: usize = 100;
 
 impl Conversation {
@@ -21,7 +21,7 @@ impl Conversation {
         let mut work = 0;
         for ((_, client_id), seq) in rows {
             let mut message = stored(seq, cx).expect("messages keep their place");
-            work += 1 + message.mentions.len();
+            work += 1 + message.mentions.len() + self.mark_notified(&message, author, cx);
             self.recount(&mut message, cx);
             after = client_id;
             if work >= PAGE {

@@ -8,8 +8,8 @@ use base::accounts::api::UserId;
 use base::text::is_blank;
 use entity::{Handle, Never};
 use social::notifications::api::{
-    Category, DispatcherId, InboxId, MarkOpened, NoteFollows, Notice, NotificationId, Notify,
-    excerpt,
+    ACTORS_MAX, Category, DispatcherId, InboxId, MarkOpened, NoteFollows, Notice, NotificationId,
+    Notify, excerpt, mark_actor,
 };
 
 use crate::chat::api::{
@@ -17,6 +17,7 @@ use crate::chat::api::{
     Seq, UserInvited,
 };
 use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::suspension::is_suspended;
 use crate::chat::tables::{Member, Members, Messages, Notified, NotifiedUsers};
 
 pub(super) const MESSAGE: &str = "chat_message";
@@ -71,6 +72,26 @@ impl Conversation {
             self.is_reminding = true;
             cx.wake_at(at, &Remind { from: seq, until: seq });
         }
+    }
+
+    /// Reports the standing of an author to the inboxes that were notified of a message, where a notification can have
+    /// more actors than it names. Returns the number of those inboxes.
+    pub(super) fn mark_notified(
+        &self,
+        message: &ChatMessage,
+        author: UserId,
+        cx: &mut Cx<'_>,
+    ) -> usize {
+        if self.members as usize <= ACTORS_MAX {
+            return 0;
+        }
+        let users = cx.get::<Notified>(&message.seq).map_or_default(|it| it.0);
+        for user in &users {
+            let category = if message.mentioned().any(|it| it == *user) { MENTION } else { MESSAGE };
+            let notice = notice(category, cx.key(), message.seq, author);
+            mark_actor(*user, notice, is_suspended(author, cx), cx);
+        }
+        users.len()
     }
 
     /// Lifts the limits for strangers from those whom a new message answers: the authors of the message that it quotes,

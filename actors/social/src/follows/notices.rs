@@ -2,7 +2,7 @@
 
 use base::accounts::api::UserId;
 use base::page::page;
-use entity::{Context, Handle, Id, Never};
+use entity::{Context, Handle, Never, Time};
 
 use crate::follows::api::CopyFollows;
 use crate::follows::follower::{Follower, Follows};
@@ -33,8 +33,8 @@ pub(super) fn requested(follower: UserId) -> Notice {
     Notice { group, actor, link, ..Notice::new("follow_request", follower.to_string()) }
 }
 
-/// Somebody lets the user follow.
-pub(super) fn accepted(user: UserId, request: Id) -> Notice {
-    let group = "follows_accepted".to_owned();
-    Notice { group, actor: Some(user), ..Notice::new("follow_accepted", request.to_string()) }
+/// Another user has let this one follow, `since` a time.
+pub(super) fn accepted(user: UserId, since: Time) -> Notice {
+    let (group, key) = ("follows_accepted".to_owned(), format!("{user} {since}"));
+    Notice { group, actor: Some(user), ..Notice::new("follow_accepted", key) }
 }

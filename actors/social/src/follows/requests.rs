@@ -135,7 +135,8 @@ impl Handle<CloseRequest> for Follower {
                 cx.remove::<Rejecters>(&user);
             }
             self.begin(user, cx);
-            cx.send(&InboxId(cx.key().0), &Notify { notice: notices::accepted(user, request) });
+            let notice = notices::accepted(user, cx.now());
+            cx.send(&InboxId(cx.key().0), &Notify { notice });
         } else {
             note_rejection(user, cx);
         }

@@ -15,7 +15,8 @@ use crate::notifications::api::{
 use crate::notifications::delivery::NAMED_MAX;
 use crate::notifications::hidden_actors::is_hidden;
 use crate::notifications::inbox::{Inbox, Items, Keys, ToldKey, find};
-use crate::notifications::item::key_of;
+use crate::notifications::item::{Item, key_of};
+use crate::notifications::names::digest;
 
 /// Most actors that are checked at once. It covers a page of 30 full groups.
 const CHECKED_MAX: usize = 2 * ASKED_MAX;
@@ -69,21 +70,37 @@ pub fn mark_actor<E: Entity>(
 impl Handle<MarkActor> for Inbox {
     fn handle(&mut self, mark: MarkActor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let MarkActor { notice, is_suspended } = mark;
-        let key = key_of(&notice.category, &notice.key);
-        let told = cx.get::<Keys>(&key).filter(|it| it.is_withdrawn != is_suspended);
+        let told = cx.get::<Keys>(&key_of(&notice.category, &notice.key));
         let found = find(NotificationId::of(&notice.category, &notice.group), cx);
         let (Some(told), Some((place, item)), Some(actor)) = (told, found, notice.actor) else {
             return Ok(());
         };
-        if told.number >= item.from
-            && !is_hidden(actor, cx)
-            && let Some(item) = item.recounted(actor, is_suspended)
+        if told.number < item.from
+            || told.is_withdrawn
+            || is_hidden(actor, cx)
+            || is_uncounted(actor, &item, cx) == is_suspended
         {
-            cx.put::<Keys>(&key, &ToldKey { is_withdrawn: is_suspended, ..told });
-            cx.put::<Items>(&place, &item);
+            return Ok(());
         }
+        let Some(item) = item.recounted(actor, is_suspended) else { return Ok(()) };
+
+        let key = suspension_key(actor, &item);
+        let number = self.remember(key, cx.get::<Keys>(&key), cx);
+        cx.put::<Keys>(&key, &ToldKey { number, is_withdrawn: !is_suspended });
+        cx.put::<Items>(&place, &item);
         Ok(())
     }
+}
+
+/// Whether a group has ceased to count an actor, because of a suspension.
+pub(super) fn is_uncounted(actor: UserId, item: &Item, cx: &Context<'_, Inbox>) -> bool {
+    let mark = cx.get::<Keys>(&suspension_key(actor, item));
+    mark.is_some_and(|it| !it.is_withdrawn && it.number >= item.from)
+}
+
+/// A suspension is remembered like a notice, once for all notices of its actor in a group.
+fn suspension_key(actor: UserId, item: &Item) -> Id {
+    digest(&["suspended", &item.notification.to_string(), &actor.to_string()])
 }
 
 impl Answer<ListActors> for Inbox {

@@ -4,6 +4,7 @@ use base::page::page;
 use entity::registry::{self, Rows};
 use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, data};
 
+use crate::notifications::absent_actors::is_uncounted;
 use crate::notifications::api::{
     Amend, ArchiveNotification, CHANGES_MAX, Category, Dispatch, DispatcherId, DropAll, Hide,
     ITEMS_MAX, InboxCounts, Inboxes, KEYS_MAX, Line, ListNotifications, ListedLine, MarkAllRead,
@@ -175,7 +176,9 @@ impl Handle<Withdraw> for Inbox {
         let alone = NotificationId::of(&withdraw.category, &withdraw.key);
         let amended = if found.is_some() { group } else { alone };
         let line = found.and_then(|(place, item)| {
-            let left = item.clone().without(&withdraw, number);
+            let has_left = withdraw.actor.is_some_and(|it| is_uncounted(it, &item, cx));
+            let left =
+                if has_left { Some(item.clone()) } else { item.clone().without(&withdraw, number) };
             self.leave(place, &item, left, cx)
         });
         cx.send(&DispatcherId(cx.key().0), &Amend { notification: amended, line });
@@ -264,7 +267,7 @@ impl Answer<ListNotifications> for Inbox {
 
 impl Inbox {
     /// Gives a notice its number, and remembers its key. The oldest one is forgotten if there are too many.
-    fn remember(&mut self, key: Id, told: Option<ToldKey>, cx: &mut Cx<'_>) -> u64 {
+    pub(super) fn remember(&mut self, key: Id, told: Option<ToldKey>, cx: &mut Cx<'_>) -> u64 {
         if let Some(told) = told {
             cx.remove::<KeyOrder>(&told.number);
         }
