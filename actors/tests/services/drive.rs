@@ -312,7 +312,13 @@ fn a_pin_outlasts_its_revision_and_ends_with_a_confirmation_of_the_current_one()
     assert_eq!(request(world, "POST pins", &pin), Err((409, "cluster_not_finalized")));
     world.finalized = Release::NEWEST;
     request(world, "POST pins", &pin).unwrap();
+    // Before the upload there is nothing to confirm.
+    let early = json!({ "path": "/n", "base": old["file"]["revision"] });
+    request(world, &format!("DELETE pins/{}", BEN.0), &early).unwrap();
+    let late = link(world, "/n", 2);
     webdav(world, "put /n 2");
+    assert_eq!(shown(world, late), Some(1));
+    request(world, &format!("DELETE links/{late}"), &json!({})).unwrap();
     request(world, "POST pins", &pin).unwrap();
     world.pass(Duration::from_hours(40 * 24));
     webdav(world, "put /n 3, put /n 4");
@@ -351,9 +357,16 @@ fn a_batch_with_too_many_pins_is_refused() {
         }
         entries.push(entry(world, &path)["entry"].take());
     }
-    let refused = request(world, "POST pins", &json!({ "entries": entries }));
+    request(world, "POST pins", &json!({ "entries": entries })).unwrap();
+    let content = content(world, "1");
+    let files = (0..36).map(|file| {
+        let path = format!("/{file}");
+        json!({ "base": entry(world, &path)["file"]["revision"], "path": path, "content": content })
+    });
+    let files: Vec<_> = files.collect();
+    let refused = request(world, "POST commits", &json!({ "files": files }));
     assert_eq!(refused, Err((422, "drive_batch_size")));
-    request(world, "POST pins", &json!({ "entries": entries[..5] })).unwrap();
+    request(world, "POST commits", &json!({ "files": files[..5] })).unwrap();
 }
 
 #[test]

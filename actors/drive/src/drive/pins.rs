@@ -23,7 +23,7 @@ use crate::drive::tree::{Node, locate, rows_of};
 /// Most pins of a file.
 const PINS_MAX: usize = LINKS_MAX + MEMBERS_MAX;
 
-/// Effects after which a batch takes no further file. They are about 2,000 pins, half of the rows that a command may write.
+/// Effects after which a commit pins no further file. They are about 2,000 pins, half of the rows that a command may write.
 const BATCH_BYTES_MAX: usize = 250_000;
 
 /// Longest link of a notification, in bytes.
@@ -39,8 +39,18 @@ impl Table for Pins {
     type Row = Revision;
 }
 
-/// Pins the links and members of files to their current revisions, and notifies the owner. Send it before an upload that may
-/// be another document. A repeat changes nothing.
+/// The files whose next content may be another document.
+pub(super) enum Replaced {}
+
+impl Table for Replaced {
+    const NAME: &'static str = "replaced";
+    const TAG: u8 = 17;
+    type Key = EntryId;
+    type Row = ();
+}
+
+/// Announces that the next content of some files may be another document. The write that brings it pins their links and
+/// members to the revision before, and notifies the owner. A repeat changes nothing.
 #[data]
 pub struct PinDriveFiles {
     /// A shared folder, if it is not about one's own drive.
@@ -107,14 +117,15 @@ impl Handle<PinDriveFiles> for Drive {
     fn handle(&mut self, it: PinDriveFiles, cx: &mut Cx<'_>) -> Result<(), DriveError> {
         check_batch(it.entries.len(), COMMITTED_MAX)?;
         let scope = Scope::open(it.share, Role::Editor, cx)?;
-        for (done, entry) in it.entries.into_iter().enumerate() {
-            if cx.effects_bytes() > BATCH_BYTES_MAX {
-                return Err(DriveError::Batch { most: done as u64 });
-            }
+        for entry in it.entries {
             let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
             let node = scope.find_editable(&path, cx)?;
             self.check_locks(&scope, &path, Reach::Content, &[], cx)?;
-            pin(&node, cx)?;
+            node.entry.file.ok_or(DriveError::NotFile)?;
+            if cx.release() < RELEASE_5 {
+                return Err(DriveError::NotFinalized);
+            }
+            cx.put::<Replaced>(&entry, &());
         }
         Ok(())
     }
@@ -159,6 +170,7 @@ impl Drive {
         for (holder, _) in rows_of::<Pins>(entry, PINS_MAX, cx) {
             self.unpin((entry, holder), cx);
         }
+        take_announcement(entry, cx);
     }
 
     /// Removes the pin of a link or member, if it has one.
@@ -187,8 +199,26 @@ pub(super) fn pin_before(
     if differs { pin(node, cx) } else { Ok(()) }
 }
 
+/// Pins the links and members of a file that is about to get other content, if [`PinDriveFiles`] has announced that.
+pub(super) fn pin_if_announced(node: &Node, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+    if cx.get::<Replaced>(&node.id).is_none() {
+        return Ok(());
+    }
+    if cx.effects_bytes() > BATCH_BYTES_MAX {
+        return Err(DriveError::Batch { most: 1 });
+    }
+    pin(node, cx)
+}
+
+fn take_announcement(entry: EntryId, cx: &mut Cx<'_>) {
+    if cx.get::<Replaced>(&entry).is_some() {
+        cx.remove::<Replaced>(&entry);
+    }
+}
+
 fn pin(node: &Node, cx: &mut Cx<'_>) -> Result<(), DriveError> {
     let file = node.entry.file.ok_or(DriveError::NotFile)?;
+    take_announcement(node.id, cx);
     if !node.entry.is_shared {
         return Ok(());
     }

@@ -11,6 +11,7 @@ use crate::drive::api::{
 };
 use crate::drive::blocks::refer;
 use crate::drive::locks::Reach;
+use crate::drive::pins::pin_if_announced;
 use crate::drive::released::check_mode;
 use crate::drive::state::{Cx, Drive, Entry};
 use crate::drive::tree::{Node, child, locate, rows_of};
@@ -139,6 +140,7 @@ impl Drive {
             node.set_attributes(written.mode, written.modified_at, cx)?;
             return Ok(node);
         }
+        pin_if_announced(&node, cx)?;
         node.entry.mode = check_mode(written.mode, cx)?.or(node.entry.mode);
         Ok(self.promote(node, revise(scope, written, cx)?, cx))
     }

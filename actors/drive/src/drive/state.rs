@@ -9,7 +9,7 @@ use crate::drive::guarded::Properties;
 use crate::drive::history::Marks;
 use crate::drive::links::Links;
 use crate::drive::locks::Locks;
-use crate::drive::pins::Pins;
+use crate::drive::pins::{Pins, Replaced};
 use crate::drive::released::EntryV1;
 use crate::drive::revisions::Revisions;
 use crate::drive::searchable::Labelled;
@@ -53,6 +53,7 @@ impl Entity for Drive {
         Rows<Marks>,
         Rows<Labelled>,
         Rows<Pins>,
+        Rows<Replaced>,
     );
 }
 

@@ -121,7 +121,7 @@ impl Device {
         Ok(())
     }
 
-    /// Pins the links and members of the files that others have replaced here, and yields the targets that may be sent.
+    /// Has the uploads of shared files that were replaced here pin their links and members, and yields the targets that may be sent.
     async fn pin_replaced(&mut self, targets: Vec<Target>) -> Result<Vec<Target>, SyncError> {
         let (mut replaced, mut ready) = (Vec::new(), Vec::new());
         for target in targets {
