@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use actors::accounts::api::SetStanding;
+use actors::accounts::api::Standing::{Active, Suspended};
 use actors::accounts::api::{
     Digest, EndAllSessions, EndSession, RotateSession, SESSION_TTL, SessionId, StartSession, UserId,
 };
-use actors::accounts::api::SetStanding;
-use actors::accounts::api::Standing::{Active, Suspended};
 use actors::chat::api::{Append, ConversationId, CreateConversation, Invite, Join, NOTIFY_AFTER};
 use actors::follows::api::{AcceptAll, FollowerId, RequestFollow};
 use actors::notifications::add_address::AddAddress;

@@ -87,7 +87,8 @@ impl Conversation {
         }
         let users = cx.get::<Notified>(&message.seq).map_or_default(|it| it.0);
         for user in &users {
-            let category = if message.mentioned().any(|it| it == *user) { MENTION } else { MESSAGE };
+            let category =
+                if message.mentioned().any(|it| it == *user) { MENTION } else { MESSAGE };
             let notice = notice(category, cx.key(), message.seq, author);
             mark_actor(*user, notice, is_suspended(author, cx), cx);
         }

@@ -48,7 +48,7 @@ impl Operation for ShowPreview {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LinkPreview, Stop> {
         let (preview, _) = name(&self.url, self.context.as_deref(), cx)?;
-        Ok(cx.ask_many_recent([(preview, ReadPreview {})])?.remove(0)?)
+        Ok(shown(preview, cx.ask_many_recent([(entity_of(preview), ReadPreview {})])?.remove(0)?))
     }
 }
 
@@ -61,8 +61,9 @@ impl Operation for FetchPreview {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LinkPreview, Stop> {
         let (preview, url) = name(&self.url, self.context.as_deref(), cx)?;
-        cx.call(&preview, &WantPreview { url })??;
-        let read = |cx: &mut Operating<'_>| Ok(cx.ask(&preview, &ReadPreview {})??);
+        let entity = entity_of(preview);
+        cx.call(&entity, &WantPreview { url })??;
+        let read = |cx: &mut Operating<'_>| Ok(shown(preview, cx.ask(&entity, &ReadPreview {})??));
         let fetched =
             poll(cx, |cx| Ok(Some(read(cx)?).filter(|it| it.state != PreviewState::Fetching)))?;
         fetched.map_or_else(|| read(cx), Ok)
@@ -77,9 +78,22 @@ impl Operation for ShowPreviewPicture {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<Content, Stop> {
-        let picture = cx.ask_many_recent([(self.preview, ReadPreviewPicture {})])?.remove(0)?;
+        let asked = [(entity_of(self.preview), ReadPreviewPicture {})];
+        let picture = cx.ask_many_recent(asked)?.remove(0)?;
         Ok(Content { bytes: picture.0 })
     }
+}
+
+/// The entity of a preview. Addresses cannot name one directly, since older entities have the plain hash of their URL as
+/// their key, and would tell that it was shown.
+fn entity_of(preview: PreviewId) -> PreviewId {
+    PreviewId(fingerprint(format!("entity {preview}").as_bytes()))
+}
+
+/// Gives a stored preview the address of its picture.
+fn shown(preview: PreviewId, stored: LinkPreview) -> LinkPreview {
+    let picture = stored.picture.is_some().then(|| format!("/v1/previews/{preview}/picture"));
+    LinkPreview { picture, ..stored }
 }
 
 /// The preview of a link, and its URL without the fragment.

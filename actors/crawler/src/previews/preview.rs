@@ -93,7 +93,8 @@ impl Preview {
         let StorePreview { title, description, picture } = fetched;
         let picture = picture.map(|it| {
             cx.put::<Pictures>(&(), &it);
-            format!("/v1/previews/{}/picture", cx.key())
+            // The operations fill in its address.
+            String::new()
         });
         let until = cx.now() + if state == PreviewState::Ready { READY_TTL } else { EMPTY_TTL };
         self.0 = Some((LinkPreview { state, title, description, picture }, until));

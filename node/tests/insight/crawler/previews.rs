@@ -2,8 +2,11 @@
 
 use std::io::Cursor;
 
+use actors::crawls::api::fingerprint;
+use actors::previews::api::{PreviewId, ReadPreviewPicture, WantPreview};
 use image::{ImageFormat, RgbImage};
 use rig::{Answer, Rig, ask, rig};
+use runtime::calls::{ask as ask_entity, call};
 use serde_json::json;
 use testkit::{Site, curl, folder, matching, until};
 
@@ -45,6 +48,18 @@ async fn a_link_is_fetched_once_and_its_picture_served_by_the_node() {
         .await;
     assert_eq!(image::load_from_memory(&std::fs::read(file).unwrap()).unwrap().width(), 640);
     assert_eq!(site.requests().len(), 3);
+
+    // No address leads to an entity whose key can be computed from a URL.
+    let guessed = PreviewId(fingerprint(url.as_bytes()));
+    call(&rig.client, &guessed, &WantPreview { url: format!("{}/bird", site.url) })
+        .await
+        .unwrap()
+        .unwrap();
+    let has_picture =
+        async || ask_entity(&rig.client, &guessed, &ReadPreviewPicture {}).await.unwrap().is_ok();
+    until("it is fetched", has_picture).await;
+    let guess = rig.send(ask(&format!("GET /v1/previews/{guessed}/picture"))).await;
+    assert_eq!(guess.code(), "preview_unknown");
 
     // Others learn nothing of it. Those who know the same context share one.
     let ben = rig.register("ben").await.token;
