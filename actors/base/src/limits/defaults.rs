@@ -63,8 +63,16 @@ pub fn safe_rules() -> Vec<SetLimit> {
         ..rule(name, limit, window_seconds, &[Part::Account])
     };
     vec![
-        of_member(posts, 300, 3_600, &["POST /v1/posts"]),
-        of_member(messages, 600, 600, &["POST /v1/conversations/{conversation}/messages"]),
+        of_member(posts, 300, 3_600, &["POST /v1/posts", "PATCH /v1/posts/{post}"]),
+        of_member(
+            messages,
+            600,
+            600,
+            &[
+                "POST /v1/conversations/{conversation}/messages",
+                "PATCH /v1/conversations/{conversation}/messages/{seq}",
+            ],
+        ),
         of_member(follows, 2_000, 86_400, &["PUT /v1/me/following/{user}"]),
         // Each account may fill its quota of storage.
         SetLimit {
