@@ -159,8 +159,21 @@ fn accounts_and_keys_that_were_deleted_later_stay_deleted_unless_that_is_undone(
     for name in ["leaked", "sound"] {
         machines.roost(&format!("keys create {name} --scope metrics")).unwrap();
     }
+    let login = json!({ "handle": "doris", "password": "correct horse" });
+    let token = send(&machines, "POST /v1/sessions", &login)["token"].take();
+    let access_keys = |method: &str, path: &str| {
+        let (token, to) =
+            (token.as_str().unwrap(), format!("{}/v1/me/access-keys{path}", url('a')));
+        let body: &[&str] = if method == "POST" { &["--json", "{}"] } else { &[] };
+        let answer = curl(&[&["-X", method, "--oauth2-bearer", token, &to], body].concat());
+        assert!(answer.status.success(), "{method} {to}");
+        serde_json::from_slice::<Value>(&answer.stdout).unwrap_or_default()
+    };
+    let ids =
+        [(); 2].map(|()| access_keys("POST", "")["access_key_id"].as_str().unwrap().to_owned());
     let until = machines.json("backup target")["last"]["until"].take();
     machines.roost("keys revoke leaked").unwrap();
+    access_keys("DELETE", &format!("/{}", ids[0]));
     // One erasure comes while the backup runs, and is in the next one at the latest.
     send(
         &machines,
@@ -181,7 +194,9 @@ fn accounts_and_keys_that_were_deleted_later_stay_deleted_unless_that_is_undone(
         machines.start("a");
         let log = machines.log('a');
         let fate = if is_back { "restore_deletion_undone" } else { "restore_deletion_repeated" };
-        assert!(log.matches(fate).count() == 3 && log.contains("berta"), "{log}");
+        assert!(log.matches(fate).count() == 4 && log.contains("berta"), "{log}");
+        let listed = access_keys("GET", "").to_string();
+        assert_eq!(ids.each_ref().map(|it| listed.contains(it)), [is_back, true]);
         let logs_in = |handle: &str| {
             let body = json!({ "handle": handle, "password": "correct horse" }).to_string();
             curl(&["--json", &body, &(url('a') + "/v1/sessions")]).status.success()

@@ -7,6 +7,7 @@ use base::accounts::api::{Accounts, ForceClose, UserId};
 use base::api_keys::api::{DeleteApiKey, KeyringId, Keyrings};
 use cluster::record::Write;
 use cluster::storage::entity_of;
+use entity::kind::tag_of;
 use entity::transaction::Part;
 use entity::{Data, Id, Key, Kind, Problem, Time};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -20,6 +21,9 @@ use crate::problems::{DAMAGED, TARGET_FAILED, retry, unavailable};
 /// The tables of the keyring that have a row for each key, by its id.
 const KEY_TABLES: [u8; 2] = [1, 3];
 
+/// The kind and the table of users' access keys. The crate that has them is not part of every application.
+const ACCESS_KEYS: (u16, u8) = (tag_of("objects.storage"), 11);
+
 /// Deletions that are sent at once.
 const DELETIONS_AT_ONCE: usize = 16;
 
@@ -27,6 +31,8 @@ const DELETIONS_AT_ONCE: usize = 16;
 enum Deletable {
     Account(UserId),
     Key(Id),
+    /// Its owner and its number.
+    AccessKey(UserId, u32),
 }
 
 /// Accounts with their handles, and keys.
@@ -34,7 +40,10 @@ type Existing = BTreeMap<Deletable, String>;
 
 /// What was deleted after a moment.
 #[derive(Default)]
-pub(crate) struct LaterDeletions(Existing);
+pub(crate) struct LaterDeletions {
+    deleted: Existing,
+    are_repeated: bool,
+}
 
 impl LaterDeletions {
     /// Compares a moment with the newest one that can be read. If they `are_repeated`, only damage excuses a later backup.
@@ -51,7 +60,7 @@ impl LaterDeletions {
                 Ok(later) => {
                     let mut deleted = existing(moment, report).await?;
                     deleted.retain(|it, _| !later.contains_key(it));
-                    return Ok(Self(deleted));
+                    return Ok(Self { deleted, are_repeated });
                 }
                 Err(problem) if problem.class == TARGET_FAILED => return Err(problem),
                 Err(problem) if are_repeated && problem.class != DAMAGED => {
@@ -71,30 +80,40 @@ impl LaterDeletions {
     }
 
     /// Lists them in the log.
-    pub(crate) fn log(&self, are_undone: bool) {
-        let fate = if are_undone {
-            "restore_deletion_undone: this was deleted after the restored moment, and comes back"
-        } else {
+    pub(crate) fn log(&self) {
+        let fate = if self.are_repeated {
             "restore_deletion_repeated: this was deleted after the restored moment, and is deleted again; --undo-deletions would bring it back"
+        } else {
+            "restore_deletion_undone: this was deleted after the restored moment, and comes back"
         };
-        for (deleted, handle) in &self.0 {
+        for (deleted, handle) in &self.deleted {
             match deleted {
                 Deletable::Account(account) => tracing::warn!(%account, handle, "{fate}"),
                 Deletable::Key(key) => tracing::warn!(%key, "{fate}"),
+                Deletable::AccessKey(account, access_key) => {
+                    tracing::warn!(%account, access_key, "{fate}");
+                }
             }
         }
     }
 
-    /// Deletes them in the new cluster. A repeat changes nothing.
+    /// Whether a write is not to be restored. An access key is one row, so that deletes it.
+    pub(crate) fn leaves_out(&self, write: &Write) -> bool {
+        self.are_repeated && access_key_of(write).is_some_and(|it| self.deleted.contains_key(&it))
+    }
+
+    /// Deletes the others in the new cluster, unless they are to come back. A repeat changes nothing.
     pub(crate) async fn repeat(&self, client: &Client) -> Result<(), Problem> {
         let send = async |deleted: Deletable| {
             let sent = match deleted {
                 Deletable::Account(user) => call(client, &user, &ForceClose {}).await,
                 Deletable::Key(id) => call(client, &KeyringId::ONLY, &DeleteApiKey { id }).await,
+                Deletable::AccessKey(..) => return Ok(()),
             };
             sent.map(drop).map_err(unavailable)
         };
-        let all = stream::iter(self.0.keys()).map(|it| retry(async || send(*it).await));
+        let repeated = self.deleted.keys().filter(|_| self.are_repeated);
+        let all = stream::iter(repeated).map(|it| retry(async || send(*it).await));
         all.buffer_unordered(DELETIONS_AT_ONCE).try_collect().await
     }
 }
@@ -143,6 +162,13 @@ fn state_of(write: &Write) -> Option<(Deletable, Option<String>)> {
     }
     let (table, id) = rest.split_first()?;
     let is_key = kind == Keyrings::TAG && part == Part::Row as u8 && KEY_TABLES.contains(table);
-    let key = Deletable::Key(Id::from_bytes(id).filter(|_| is_key)?);
+    let key = if is_key { Deletable::Key(Id::from_bytes(id)?) } else { access_key_of(write)? };
     Some((key, write.value.as_ref().map(|_| String::new())))
+}
+
+fn access_key_of(write: &Write) -> Option<Deletable> {
+    let (_, kind, owner, rest) = entity_of(&write.key)?;
+    let number = rest.strip_prefix(&[Part::Row as u8, ACCESS_KEYS.1])?;
+    let number = u32::from_bytes(number).filter(|_| kind == ACCESS_KEYS.0)?;
+    Some(Deletable::AccessKey(UserId::from_bytes(owner)?, number))
 }

@@ -168,7 +168,7 @@ impl<'a> Restorer<'a> {
                 verified => verified?,
             };
             Catalog::check(program, moment.manifest.application.as_ref()).map_err(|it| it.problem())?;
-            deletions.log(undoes_deletions);
+            deletions.log();
             founding.shards = moment.founded();
             // Positions of any other cluster have another epoch, also if it is restored from the same backup.
             let incarnation = world::chance().max(2);
@@ -259,7 +259,7 @@ impl<'a> Restorer<'a> {
             } else if !blobs.is_empty() {
                 return Err(store_missing());
             }
-            if restoring.undoes_deletions { Ok(()) } else { deletions.repeat(client).await }
+            deletions.repeat(client).await
         };
         self.stage(client, restoring, RestoreStage::Blobs, import).await
     }
@@ -424,7 +424,7 @@ impl Verified {
         let mut records = self.moment.records(shard, progress);
         while let Some(record) = records.try_next().await? {
             for write in self.cut.writes(shard, record, incarnation) {
-                if !is_of_store(&write.key) {
+                if !is_of_store(&write.key) && !self.deletions.leaves_out(&write) {
                     gap.note(&write);
                     import.write(raised(write, now)).await;
                 }
