@@ -1,10 +1,13 @@
-//! What a user has deleted is in no route, channel, export, log or table of the warehouse.
+//! What a user has deleted is in no route, channel, export, log or file of the warehouse.
 //!
 //! Covers: `erasure`.
 
+use std::fs::{self, File};
+
+use parquet_io::Table;
 use rig::{User, ask};
 use serde_json::{Value, json};
-use testkit::{curl_signed, matching, until};
+use testkit::{curl_signed, folder, matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -183,6 +186,26 @@ impl Site {
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
+    /// The files in the warehouse's bucket that have the marker.
+    async fn files(&self) -> Vec<String> {
+        let (url, keys) = (format!("{}/lake", self.lake.rig.url()), [&*self.lake.owner.token; 2]);
+        let listing = curl_signed("s3", keys, &[&format!("{url}?list-type=2")]).await;
+        assert!(listing.contains("<IsTruncated>false"), "{listing}");
+        let (copy, mut found) = (self.lake.rig.data.join("copy").display().to_string(), Vec::new());
+        for key in listing.split("<Key>").skip(1).filter_map(|it| it.split('<').next()) {
+            let url = format!("{url}/{}", key.replace('=', "%3D"));
+            curl_signed("s3", keys, &["--no-include", "--output", &copy, &url]).await;
+            let mut bytes = fs::read(&copy).expect("curl has written it");
+            if bytes.starts_with(b"PAR1") {
+                bytes = Table::from_parquet(bytes.into(), usize::MAX).expect(key).to_csv();
+            }
+            let table = key.split('/').next().expect("a split has a part");
+            let has_marker = String::from_utf8_lossy(&bytes).contains(MARKER);
+            found.extend(has_marker.then(|| format!("{key}, a file of {table}")));
+        }
+        found
+    }
+
     /// Where the marker is. With endings, only such paths are read.
     async fn places(&self, endings: &[&str]) -> Vec<String> {
         let (rig, mut found) = (&self.lake.rig, Vec::new());
@@ -207,6 +230,7 @@ impl Site {
             let rows = self.lake.sql(&format!("FROM {table}")).await;
             found.extend(rows.text().contains(MARKER).then(|| format!("table {table}")));
         }
+        found.extend(self.files().await);
         found
     }
 
@@ -227,6 +251,8 @@ impl Site {
 
 #[tokio::test]
 async fn a_deleted_text_and_a_deleted_account_are_found_nowhere() {
+    let log = folder("markers").join("log");
+    tracing_subscriber::fmt().with_writer(File::create(&log).unwrap()).init();
     let Some(lake) = Lake::start(&[]).await else { return };
     let webhook =
         json!({ "url": "https://receiver.invalid", "events": ["*"], "is_disabled": true });
@@ -260,10 +286,20 @@ async fn a_deleted_text_and_a_deleted_account_are_found_nowhere() {
 
     site.write_texts().await;
     site.write_the_rest().await;
-    site.until_in(&["/buckets", "/files", "/lists", "/profile", "table events"]).await;
+    site.until_in(&[
+        "/buckets",
+        "/files",
+        "/lists",
+        "/profile",
+        "table events",
+        "a file of events",
+    ])
+    .await;
     site.send(&site.ann, "POST me/deletion", json!({ "password": "correct horse" })).await;
     site.lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
     site.lake.upkeep().await;
     site.until_nowhere().await;
     assert_eq!(site.count_events(&["posts.published", "lasting"]).await, 2);
+    let log = fs::read_to_string(log).unwrap();
+    assert!(log.contains("INFO") && !log.contains(MARKER), "{log}");
 }
