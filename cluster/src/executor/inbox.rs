@@ -20,6 +20,8 @@ struct Link {
     /// Number of the last envelope whose handling has committed.
     committed: u64,
     pending: VecDeque<Envelope>,
+    /// Envelopes within the window that have overtaken another one, by number.
+    early: BTreeMap<u64, Envelope>,
     /// Whether the link stands in line to be handled.
     queued: bool,
     /// Whether something has arrived since the last acknowledgement that was repeated.
@@ -35,8 +37,8 @@ pub(super) enum Arrival {
     Kept,
     /// It was handled before: the sender has missed an acknowledgement.
     Repeated,
-    /// One before it is missing, or too much waits: the sender sends it again.
-    Ignored,
+    /// It cannot be handled yet: one before it is missing, it waits already, or it is beyond the window.
+    Early,
 }
 
 impl Inbox {
@@ -65,7 +67,7 @@ impl Inbox {
         is_owed.then_some(link.committed)
     }
 
-    /// Takes an envelope if it is the next one.
+    /// Takes an envelope that is within the window. It is handled once all before it have arrived.
     pub(super) fn arrive(&mut self, from: ShardId, envelope: Envelope, window: usize) -> Arrival {
         let link = self.links.entry(from).or_default();
         link.is_heard = true;
@@ -73,12 +75,15 @@ impl Inbox {
         if envelope.number <= link.position.handled {
             return Arrival::Repeated;
         }
-        let is_next =
-            envelope.number == next || envelope.number > next && probe::mutant!(GapAccepted);
-        if !is_next || link.pending.len() >= window {
-            return Arrival::Ignored;
+        if envelope.number < next || envelope.number - link.position.handled > window as u64 {
+            return Arrival::Early;
+        }
+        if envelope.number > next && !probe::mutant!(GapAccepted) {
+            link.early.insert(envelope.number, envelope);
+            return Arrival::Early;
         }
         link.pending.push_back(envelope);
+        link.pending.extend((next + 1..).map_while(|number| link.early.remove(&number)));
         probe::bound!("envelopes of a link", link.pending.len(), window);
         if std::mem::replace(&mut link.queued, true) { Arrival::Kept } else { Arrival::Queue }
     }

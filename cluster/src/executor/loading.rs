@@ -128,7 +128,7 @@ impl Executor {
         match self.inbox.arrive(own, envelope, usize::MAX) {
             super::inbox::Arrival::Queue => self.queue.push(Work::Link(own)),
             super::inbox::Arrival::Kept => {}
-            super::inbox::Arrival::Repeated | super::inbox::Arrival::Ignored => {
+            super::inbox::Arrival::Repeated | super::inbox::Arrival::Early => {
                 unreachable!("a shard sends to itself in order")
             }
         }

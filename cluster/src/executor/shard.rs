@@ -430,7 +430,7 @@ impl Executor {
         match self.inbox.arrive(from, envelope, self.setup.knobs.link_window) {
             Arrival::Queue => self.queue.push(Work::Link(from)),
             Arrival::Kept => {}
-            Arrival::Ignored => probe::sometimes!(EnvelopeEarly),
+            Arrival::Early => probe::sometimes!(EnvelopeEarly),
             Arrival::Repeated => {
                 probe::sometimes!(EnvelopeRepeated);
                 let number = self.inbox.committed(from);

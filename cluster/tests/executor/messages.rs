@@ -84,6 +84,22 @@ fn a_repeated_or_lost_envelope_changes_nothing() {
 }
 
 #[test]
+fn envelopes_that_overtake_each_other_need_no_resend() {
+    let mut world = World::new(2);
+    let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
+    let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
+    world.is_cut = true;
+    for _ in 0..3 {
+        world.call(&name(&near), &forward).unwrap().unwrap();
+    }
+    for (to, envelope) in std::mem::take(&mut world.wire).into_iter().rev() {
+        world.shards[to.0 as usize].executor.input(envelope);
+    }
+    world.settle();
+    assert_eq!(count(&mut world, &far), 6);
+}
+
+#[test]
 fn misrouted_messages_are_resent_once_without_delay() {
     let mut world = World::new(2);
     let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
