@@ -245,6 +245,11 @@ impl Machine {
     }
 }
 
+/// The sets of voters that an entry of the write-ahead log makes, if it is sound and changes the members.
+pub fn voters_in(index: u64, stored: Bytes) -> Vec<BTreeSet<Member>> {
+    crate::codec::entry(index, stored).map_or_default(|it| voters(&it))
+}
+
 /// The sets of voters that an entry makes, if it changes the members.
 fn voters(entry: &Entry) -> Vec<BTreeSet<Member>> {
     let EntryPayload::Membership(members) = &entry.payload else { return Vec::new() };

@@ -23,7 +23,7 @@ use bytes::Bytes;
 use cluster::transport::NodeId;
 use entity::Key;
 use raft::group::{Ballot, Group, Status};
-use raft::machine::Step;
+use raft::machine::{Step, voters_in};
 use raft::proposal::Member;
 use tasks::Moment;
 use wal::{Appender, GroupLog};
@@ -226,8 +226,7 @@ impl Laws {
         all.insert(index, voters.to_vec());
         let Some((_, before)) = before else { return Ok(()) };
         let follows = match (&before[..], voters) {
-            // Without a joint entry, if no two majorities of the sets fit side by side.
-            ([old], [new]) => (old.len() / 2 + 1) + (new.len() / 2 + 1) > old.union(new).count(),
+            ([old], [new]) => majorities_meet(old, new),
             ([only], [old, _new]) => only == old,
             // Back, if the new leader wants the old voters: every quorum of either set has met one
             // of both.
@@ -327,7 +326,8 @@ impl Laws {
     /// An entry was applied somewhere: it has to be in the logs of a quorum.
     ///
     /// The leader counts the voters as of this entry, or as of the next change, which it may have begun: with
-    /// two sets that is one of both, and with one set that one and another.
+    /// two sets that is one of both, and with one set that one and another. A change without a joint entry counts the
+    /// new voters alone, from the moment at which it is in the leader's log.
     fn applied(&mut self, applied: Applied) -> Result<(), Finding> {
         let Applied { node, group, index, reign } = applied;
         let Some(reign) = reign else { return Ok(()) };
@@ -343,9 +343,26 @@ impl Laws {
         let has =
             |it: &&Member| self.may_have(**it, group, entry) || self.has_lost(**it, group, entry);
         let is_quorum = |set: &BTreeSet<Member>| 2 * set.iter().filter(has).count() > set.len();
-        Oracle::Raft.checks(voters.iter().any(is_quorum), || {
+        let is_quorum_of_next = |member: &Member| {
+            let next = self.next_voters(*member, group, entry);
+            matches!((voters, &next[..]), ([old], [new]) if majorities_meet(old, new) && is_quorum(new))
+        };
+        let is_held =
+            voters.iter().any(is_quorum) || voters.iter().flatten().any(is_quorum_of_next);
+        Oracle::Raft.checks(is_held, || {
             format!("entry {index} of group {group} is applied, and no quorum of {voters:?} has it")
         })
+    }
+
+    /// The voters of the first change behind an entry in the log of a member that has this entry.
+    fn next_voters(&self, member: Member, group: u32, entry: Entry) -> Vec<BTreeSet<Member>> {
+        let log = self.logs.get(&NodeId(member.node)).map(|(log, _)| log.group(group));
+        let Some(log) = log.filter(|_| self.may_have(member, group, entry)) else {
+            return Vec::new();
+        };
+        let mut later =
+            (entry.index + 1..).map_while(|it| Some(voters_in(it, bytes_of(&log, it)?)));
+        later.find(|it| !it.is_empty()).unwrap_or_default()
     }
 
     /// Whether a member has lost an entry whose acknowledgement still counts. It does not once a later leader has filled
@@ -367,6 +384,11 @@ impl Laws {
         let is_purged = log.purged().is_some_and(|(purged, _)| purged >= entry.index);
         is_purged || bytes_of(&log, entry.index).is_some_and(|it| crc32c::crc32c(&it) == entry.sum)
     }
+}
+
+/// Whether no two majorities of the sets fit side by side, so that one may follow the other without a joint entry.
+fn majorities_meet(old: &BTreeSet<Member>, new: &BTreeSet<Member>) -> bool {
+    (old.len() / 2 + 1) + (new.len() / 2 + 1) > old.union(new).count()
 }
 
 /// Whose a log is.

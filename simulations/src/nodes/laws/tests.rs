@@ -130,6 +130,29 @@ fn has_quorum(mut laws: Laws) -> bool {
 }
 
 #[test]
+fn the_voters_of_the_next_change_commit_only_if_all_majorities_meet() {
+    let cases: [(&[Member], &[Member], bool); 4] = [
+        (&[MEMBER, FOLLOWER], &[MEMBER], true),
+        (&[MEMBER, FOLLOWER], &[MEMBER, FOLLOWER], false),
+        (&[MEMBER, FOLLOWER], &[FOLLOWER], false),
+        (&[MEMBER, FOLLOWER, THIRD], &[MEMBER], false),
+    ];
+    for (old, new, is_right) in cases {
+        let mut laws = three_voters(None);
+        laws.voters.insert(0, BTreeMap::from([(0, vec![old.iter().copied().collect()])]));
+        // A stored change: the reign, its kind, one set of voters, and the same as its nodes.
+        let count = u32::try_from(new.len()).unwrap().to_le_bytes();
+        let ids: Vec<_> =
+            count.into_iter().chain(new.iter().flat_map(|it| it.id().to_le_bytes())).collect();
+        let reign = [reign().0, reign().1].map(u64::to_le_bytes).concat();
+        let entries = vec![[&reign[..], &[3, 1, 0, 0, 0], &ids, &ids].concat().into()];
+        let append = vec![(0, Write::Append { first: 2, entries })];
+        laws.logs[&NODE].0.submit(append, Box::new(drop)).unwrap();
+        assert_eq!(has_quorum(laws), is_right, "{old:?} {new:?}");
+    }
+}
+
+#[test]
 fn an_acknowledgement_counts_although_the_disk_loses_it_later() {
     // The follower's entry after each loss. An older one is back if its truncation was lost too.
     for losses in [vec![None], vec![None, None], vec![Some((1, THIRD.id()))]] {
