@@ -35,10 +35,32 @@ pub fn call_new<C: Command>(
     Ok(cx.if_supported(|cx| cx.call(to, command))?.unwrap_or(Err(unsupported))?)
 }
 
-/// Declares earlier layouts with their conversions: the fields in stored order, then the values of those that were added.
+/// Declares layouts that are only read, with their conversions: the fields in stored order, then the values of those
+/// that were added.
 ///
 /// Arguments of `#[data]` follow the name in parentheses. A field whose type has changed too names how it holds that
 /// type: `=> one`, `=> option`, `=> list`, `=> boxed` for an optional box, or `=> options` for a list of options.
+#[macro_export]
+macro_rules! old_layouts {
+    ($($public:vis struct $old:ident $(($($argument:tt)+))? for $new:ident {
+        $($field:ident: $type:ty $(=> $shape:ident)?),+ $(; $added:ident = $value:expr)*
+    })+) => { $(
+        #[doc = concat!("The layout before `", stringify!($new), "`.")]
+        #[::entity::data($($($argument)+)?)]
+        $public struct $old { $($field: $type),+ }
+
+        impl From<$old> for $new {
+            fn from(old: $old) -> Self {
+                Self {
+                    $($field: $crate::layouts!(@field old.$field, From::from $(, $shape)?),)+
+                    $($added: $value),*
+                }
+            }
+        }
+    )+ };
+}
+
+/// As [`old_layouts!`], for the layouts of the previous release, which are written until the cluster is finalized.
 #[macro_export]
 macro_rules! layouts {
     (@field $value:expr, $by:expr) => { $value };

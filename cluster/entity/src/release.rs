@@ -25,9 +25,13 @@ impl Release {
     /// The release that this program writes when nothing older has to read it.
     pub const NEWEST: Self = Self(5);
 
-    /// The release that is written before that of the cluster is known: every program that can be part of one
-    /// reads it.
-    pub const OLDEST: Self = Self(1);
+    /// The oldest release that this program writes: rolling upgrades span one release. It reads the data of all.
+    pub const OLDEST: Self = Self(Self::NEWEST.0 - 1);
+
+    /// Whether the cluster is finalized at this program's release of roost, so that no node of an older one is left.
+    pub const fn is_finalized(self) -> bool {
+        self.runtime().0 >= Self::NEWEST.0
+    }
 
     /// The finalized release of the application. Where none is set, as in tests, it is [`APPLICATION_RELEASE_MAX`].
     pub const fn application(self) -> u16 {

@@ -44,7 +44,7 @@ fn try_expand(
     arguments: TokenStream,
     item: TokenStream,
 ) -> syn::Result<TokenStream> {
-    let arguments = parse(arguments)?;
+    let arguments = parse(flavor, arguments)?;
     let misplaced = |span| Error::new(span, "#[data] goes on a struct or an enum");
     let mut item: DeriveInput = syn::parse2(item).map_err(|it| misplaced(it.span()))?;
     if !item.generics.params.is_empty() {
@@ -101,7 +101,7 @@ fn root(flavor: Flavor) -> Ident {
     format_ident!("{}", if flavor == Flavor::Builtin { "entity" } else { "roost" })
 }
 
-fn parse(arguments: TokenStream) -> syn::Result<Arguments> {
+fn parse(flavor: Flavor, arguments: TokenStream) -> syn::Result<Arguments> {
     let mut given = Arguments::default();
     let parser = syn::meta::parser(|it| {
         match it.path.require_ident()?.to_string().as_str() {
@@ -116,6 +116,7 @@ fn parse(arguments: TokenStream) -> syn::Result<Arguments> {
     parser.parse2(arguments).map_err(|it| Error::new(it.span(), format!("{it}; {USAGE}")))?;
     let missing = match (&given.version, &given.release, &given.previous) {
         (None, None, None) | (Some(_), Some(_), Some(_)) => return Ok(given),
+        (Some(_), None, _) if flavor == Flavor::Builtin => return Ok(given),
         (None, ..) => "version",
         (_, None, _) => "release",
         (.., None) => "previous",
@@ -160,11 +161,13 @@ fn implementation(flavor: Flavor, item: &DeriveInput, arguments: &Arguments) -> 
     let (root, name, is_application) = (root(flavor), &item.ident, flavor != Flavor::Builtin);
     let [version, release] = [&arguments.version, &arguments.release]
         .map(|it| it.as_ref().map_or_else(|| quote!(1), |it| quote!(#it)));
-    let (before, up, down) = if let Some(before) = &arguments.previous {
-        let upgrade = quote!(<Self as ::#root::Upgrade<#before>>);
-        (quote!(#before), quote!(#upgrade::up(before)), quote!(Some(#upgrade::down(self))))
-    } else {
-        (quote!(::#root::Never), quote!(match before {}), quote!(None))
+    let (before, up, down) = match (&arguments.previous, &arguments.release) {
+        (None, _) => (quote!(::#root::Never), quote!(match before {}), quote!(None)),
+        (Some(before), None) => (quote!(#before), quote!(before.into()), quote!(None)),
+        (Some(before), Some(_)) => {
+            let upgrade = quote!(<Self as ::#root::Upgrade<#before>>);
+            (quote!(#before), quote!(#upgrade::up(before)), quote!(Some(#upgrade::down(self))))
+        }
     };
     let (write, read) = match flavor {
         Flavor::Builtin | Flavor::Application => (quote!(write), quote!(read)),

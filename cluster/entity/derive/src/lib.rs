@@ -13,8 +13,10 @@ use crate::data::Flavor;
 /// Makes a type storable and transmittable: rkyv layout, JSON form, JSON schema, version.
 ///
 /// - `#[data]`: the type's first layout.
-/// - `#[data(version = 2, release = 3, previous = PostV1)]`: a later layout, first written by
-///   cluster release 3; `Upgrade<PostV1>` tells how to come from the one before, and back.
+/// - `#[data(version = 2, release = 5, previous = PostV1)]`: a layout that is new in this release. `Upgrade<PostV1>`
+///   converts from the one before, and back until the cluster is finalized.
+/// - `#[data(version = 2, previous = PostV1)]`: a later layout that the previous release has too. The one before is
+///   only read, through `From<PostV1>`. Leave out `previous` if it was never stored.
 /// - `#[data(secret)]`, or `secret` in front of the others: `Debug` shows the name alone, so that
 ///   no log can hold the value.
 ///
