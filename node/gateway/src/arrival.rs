@@ -7,7 +7,7 @@ use axum::extract::Request;
 use axum::http::{HeaderMap, Method};
 use axum::response::Response;
 use cluster::trace::{DEPTH_MAX, Span, SpanKind, Trace, span_id};
-use entity::{Problem, Release};
+use entity::Problem;
 use runtime::tracer::Origin;
 use tokio::time::Instant;
 
@@ -89,9 +89,7 @@ impl Arrival {
             Some(parent) => (parent, parent.is_sampled().then_some(Origin::Continued)),
             None => (new_trace(gateway), unnamed),
         };
-        // Nodes of release 2 cannot read sampled requests.
-        let is_sampled = origin.is_some_and(|it| tracer.samples(it, client.now()))
-            && client.router().roster().release() >= Release(3);
+        let is_sampled = origin.is_some_and(|it| tracer.samples(it, client.now()));
         let depth = if is_sampled { DEPTH_MAX } else { 0 };
         let trace = Trace { id: parent.id, span: tracer.span_id(), depth };
         Self { is_bulk: headers.is_some_and(is_bulk), ..Self::of(gateway, trace, parent.span) }

@@ -15,7 +15,7 @@ use boot::secret::Secret;
 use boot::world::SECRET_BYTES;
 use bytes::Bytes;
 use cluster::meta::application::not_finalized;
-use cluster::request::{Answer, CHECKPOINTS_SINCE, Failure, RequestId, Trace};
+use cluster::request::{Answer, Failure, RequestId, Trace};
 use config::Config;
 use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
 use entity::registry::Outcome;
@@ -99,8 +99,7 @@ impl Driver {
         let mut taken = Taken::default();
         if let Some(key) = &drive.key
             && (key.has_token_ended
-                || Box::pin(self.release(drive.deadline)).await.ok_or_else(late)?
-                    >= CHECKPOINTS_SINCE)
+                || Box::pin(self.release(drive.deadline)).await.ok_or_else(late)?.is_finalized())
         {
             // Boxed: other requests need no room for it. A unique borrow, since the operation need not be `Sync`.
             match Box::pin(self.run_keyed(drive, key, &mut operation)).await {

@@ -189,8 +189,8 @@ impl SentKey {
         Self { owner: hex(&sha256(api_key)) + " ", ..self }
     }
 
-    /// The key of a request. Earlier releases took quotes for a part of it: a request that came to one of them has the
-    /// key that it had there.
+    /// The key of a request. Older stored keys include their quotes: a request that was stored so keeps
+    /// that key.
     ///
     /// # Errors
     ///

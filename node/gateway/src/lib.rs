@@ -141,9 +141,6 @@ mod v2;
 mod versions;
 pub mod write_check;
 
-// Parts of release 3 use this name.
-#[doc(hidden)]
-pub use admission as door;
 pub use audit::redact;
 pub use batcher::CommandBatcher;
 pub use compression::accepts_gzip;

@@ -10,7 +10,7 @@ use axum::http::Method;
 use cluster::request::{Answer, Failure};
 use entity::operation::Request;
 use entity::registry::Outcome;
-use entity::{Caller, Data, Problem, Release};
+use entity::{Caller, Data, Problem};
 use tokio::time::{Instant, timeout};
 
 use crate::Gateway;
@@ -28,12 +28,6 @@ const ATTEMPTS_MAX: usize = 32;
 /// Longest wait of a repeatable write for the shard of its key: longer than a shard usually has no leader.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// The first release whose nodes keep replies.
-const SINCE: Release = Release(4);
-
-/// The first release whose nodes read kept refusals, and keep replies on a full disk.
-const REFUSALS_SINCE: Release = Release(5);
-
 /// A write that may be a repeat.
 #[derive(Debug)]
 pub struct Replay {
@@ -43,6 +37,8 @@ pub struct Replay {
     /// Whether it sets a state, as `PUT` and `DELETE` do. It then runs in case of doubt: operators repair a cluster with
     /// such requests, while the shard of the key may be down.
     is_repeatable: bool,
+    /// Whether all nodes read kept refusals, and keep replies on a full disk.
+    is_finalized: bool,
 }
 
 enum Turn {
@@ -59,21 +55,21 @@ impl Replay {
     /// The key is refused, or the node does not know the cluster yet.
     pub async fn of(request: &AdapterRequest, pass: &Pass, body: &[u8]) -> Result<Self, Problem> {
         let AdapterRequest { gateway, head, .. } = request;
-        let (caller, mut key) = (pass.caller().clone(), None);
+        let (caller, mut key, mut is_finalized) = (pass.caller().clone(), None, false);
         let unknown = || {
             NOT_READY.because(
                 "This node has not reached the cluster yet, so it cannot look up the Idempotency-Key. Nothing \
                  happened; try again, or ask another node.",
             )
         };
-        if let Some(sent) = sent_key(&head.headers)?
-            && gateway.driver.release(Instant::now() + WAIT_MAX).await.ok_or_else(unknown)? >= SINCE
-        {
+        if let Some(sent) = sent_key(&head.headers)? {
+            let release = gateway.driver.release(Instant::now() + WAIT_MAX).await;
+            is_finalized = release.ok_or_else(unknown)?.is_finalized();
             let fingerprint = fingerprint(&head.method, &head.uri, body);
             key = Some(sent.of(&gateway.driver, &caller, fingerprint).await?.held_by(pass));
         }
         let is_repeatable = head.method == Method::PUT || head.method == Method::DELETE;
-        Ok(Self { gateway: Arc::clone(gateway), caller, key, is_repeatable })
+        Ok(Self { gateway: Arc::clone(gateway), caller, key, is_repeatable, is_finalized })
     }
 
     /// Runs a write that yields JSON, unless an earlier attempt has.
@@ -95,10 +91,9 @@ impl Replay {
             Err(problem) => return Err(problem),
         };
         let result = write.await;
-        let keeps_refusals = self.gateway.client.router().roster().release() >= REFUSALS_SINCE;
         let reply = match &result {
             Ok(reply) => reply.clone(),
-            Err(problem) if keeps_refusals && is_final(problem.class) => write_refusal(problem),
+            Err(problem) if self.is_finalized && is_final(problem.class) => write_refusal(problem),
             Err(problem) if Effect::of(problem.class) == Effect::None => String::new(),
             Err(_) => return result,
         };
@@ -131,8 +126,7 @@ impl Replay {
 
     /// The command that keeps a text. A full disk takes it from operators, whose actions it does not refuse.
     fn keep(&self, key: &IdempotencyKey, text: &str) -> Request {
-        let is_always = self.caller == Caller::Operator
-            && self.gateway.client.router().roster().release() >= REFUSALS_SINCE;
+        let is_always = self.caller == Caller::Operator && self.is_finalized;
         if is_always { keep_always(key.scope, text) } else { keep(key.scope, text) }
     }
 

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use base::api_keys::api::{KEYRING_RELEASE, KeyringId};
+use base::api_keys::api::KeyringId;
 use base::audit::api::{
     ACCESS_LOG, AddAuditEntries, AuditEntry, BATCH_ENTRIES_MAX, CHANGE_LOG, UNKNOWN,
 };
@@ -252,7 +252,7 @@ impl Recorder {
                 self.remember(AuditEntry { result: NOT_READY.code.to_owned(), ..entry });
                 return Err(NOT_READY.because(format!(
                     "Nothing was changed: the audit log is unavailable, and this node cannot write audit.jsonl ({error}). \
-                     Use another node, or run `roost finalize` if an upgrade is under way."
+                     Use another node."
                 )));
             }
         }
@@ -319,9 +319,6 @@ impl Recorder {
         entries: Vec<AuditEntry>,
         limit: Duration,
     ) -> io::Result<()> {
-        if self.client.router().roster().release() < KEYRING_RELEASE {
-            return Err(io::Error::other("the upgrade is not finalized"));
-        }
         let add = AddAuditEntries { entries };
         match timeout(limit, call(&self.client, &log, &add)).await? {
             Ok(Ok(())) => Ok(()),

@@ -9,7 +9,6 @@ use base::api_keys::api::{
     ApiKey, ApiKeyError, FindApiKey, KeyringId, ReadScopedKeys, ReadSigningSecret, ScopedKey,
     ScopedKeys, key_id,
 };
-use cluster::request::Failure;
 use entity::digest::sha256;
 use entity::{Id, Problem, Refusal, Time};
 use runtime::calls::{ask, ask_recent};
@@ -151,8 +150,6 @@ impl KeyCache {
         let read = ReadScopedKeys { known: version(&self.known.borrow()) };
         let all = match timeout(RELOAD_TIMEOUT, ask(&self.client, &KeyringId::ONLY, &read)).await {
             Ok(Ok(Ok(all))) => all,
-            // A leader of the previous release has no scoped keys.
-            Ok(Err(Failure::Malformed)) => return true,
             Ok(Err(_)) | Err(_) => {
                 self.known.send_if_modified(|it| !std::mem::replace(&mut it.was_asked, true));
                 return false;

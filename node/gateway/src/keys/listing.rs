@@ -132,8 +132,7 @@ pub(super) async fn of_keyring(
     only: Option<Id>,
 ) -> Result<Vec<ListedKey>, Problem> {
     let (keyring, read) = (&KeyringId::ONLY, ReadScopedKeys { known: None });
-    let scoped = pass.run(|cx| cx.if_supported(|cx| Ok(cx.ask(keyring, &read)??.keys))).await?;
-    let scoped = scoped.into_iter().flatten();
+    let scoped = pass.run(|cx| Ok(cx.ask(keyring, &read)??.keys)).await?;
     let creators =
         pass.run(|cx| cx.if_supported(|cx| Ok(cx.ask(keyring, &ReadKeyCreators {})??.creators)));
     let creators: BTreeMap<_, _> = creators.await?.into_iter().flatten().collect();
@@ -141,7 +140,7 @@ pub(super) async fn of_keyring(
         created_by: creators.get(&key.id).copied(),
         ..ListedKey::of(KeyKind::Keyring, key)
     };
-    let mut keys: Vec<_> = scoped.map(|it| listed(it.key)).collect();
+    let mut keys: Vec<_> = scoped.into_iter().map(|it| listed(it.key)).collect();
     let mut cursor = only.or(Some(Id::MIN));
     while cursor.is_some() {
         let list = ListApiKeys { limit: PageLimit::MAX, cursor };
@@ -156,8 +155,8 @@ pub(super) async fn of_keyring(
     let unreported = cache.uses.with(|it| it.clone());
     for keys in keys.chunks_mut(USES_MAX) {
         let read = ReadKeyUses { ids: keys.iter().map(|it| it.id).collect() };
-        let uses = pass.run(|cx| cx.if_supported(|cx| Ok(cx.ask(keyring, &read)??.uses))).await?;
-        let uses: BTreeMap<_, _> = uses.into_iter().flatten().collect();
+        let uses = pass.run(|cx| Ok(cx.ask(keyring, &read)??.uses)).await?;
+        let uses: BTreeMap<_, _> = uses.into_iter().collect();
         for key in keys {
             key.last_used_at = uses.get(&key.id).max(unreported.get(&key.id)).copied();
         }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use axum::response::Response;
 use base::api_keys::api::{ApiKey, CreateKey, DeleteApiKey, KeyringError, KeyringId};
-use base::released::RELEASE_5;
 use entity::Method::{Delete, Get, Post};
 use entity::permission::ALL;
 use entity::route::Access;
@@ -135,7 +134,7 @@ async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey,
             .because(format!("Your key expires at {end}. Let the new one expire by then, or create it with the operator token.")));
     }
 
-    let is_finalized = gateway.client.router().roster().release() >= RELEASE_5;
+    let is_finalized = gateway.client.router().roster().release().is_finalized();
     let created_by = pass.key().filter(|_| is_finalized).map(|it| it.id);
     let (key, secret) = pass.run(|cx| create.run(created_by, signs, cx)).await?;
     Ok(CreatedKey { key: ListedKey { created_by, ..ListedKey::of(KeyKind::Keyring, key) }, secret })

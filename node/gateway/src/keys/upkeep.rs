@@ -5,9 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use base::api_keys::api::{
-    KEYRING_RELEASE, KeyringChanges, KeyringId, Keyrings, NoteKeyUses, ScopedKeys, USES_MAX,
-};
+use base::api_keys::api::{KeyringChanges, KeyringId, Keyrings, NoteKeyUses, ScopedKeys, USES_MAX};
 use cluster::stream::StreamId;
 use entity::{Data, Release, Stream};
 use runtime::calls::{address, call};
@@ -30,12 +28,8 @@ impl KeyCache {
         }
     }
 
-    /// Runs all tasks, once the cluster can have scoped keys.
+    /// Runs all tasks.
     pub(super) async fn maintain(self, path: PathBuf, offload: Offload) {
-        let mut rosters = self.client.router().rosters();
-        if rosters.wait_for(|it| it.release() >= KEYRING_RELEASE).await.is_err() {
-            return;
-        }
         let entity = address::<Keyrings>(&KeyringId::ONLY);
         let stream = StreamId { entity, stream: KeyringChanges::TAG };
         let load = || async { if self.reload().await { Loaded::Whole } else { Loaded::Failed } };
