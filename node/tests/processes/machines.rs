@@ -71,7 +71,7 @@ impl Machines {
         let peers: Vec<_> = self.peers.chars().map(|it| at(it, 17_400)).collect();
         let (text, bind, listen) = (name.to_string(), at(name, 17_400), at(name, 18_080));
         let mut roost = command(&self.program);
-        // Release 2 takes variables of today's tests for unknown settings.
+        // The program of the last release may take variables of today's tests for unknown settings.
         roost.env_clear();
         Node { name: &text, data: Path::new(&text), peers: &peers, bind, listen }
             .configure(&mut roost);

@@ -6,7 +6,7 @@
 //! - `bad_input`, `long`, `ordering`, `pipelines`, `scripts`, `sharded`, `volatile`: the port
 //! - `introspection`: `INFO`, `SLOWLOG` and `MONITOR`; `reference`: the manual's table of commands
 //! - `restore`: a store from a backup; `transfer`: from and to Redis
-//! - `upgrade`: limits before `roost finalize`; `waiting`: behind and beside long commands
+//! - `sizes`: limits of sizes; `waiting`: behind and beside long commands
 //! - `peer`: random commands, with the replies of a real `redis-server`
 
 mod bad_input;
@@ -24,6 +24,5 @@ mod scripts;
 mod sharded;
 mod sizes;
 mod transfer;
-mod upgrade;
 mod volatile;
 mod waiting;

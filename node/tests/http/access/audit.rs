@@ -4,8 +4,8 @@
 
 use std::fs;
 
+use actors::audit::api::CHANGE_LOG;
 use config::Config;
-use entity::Release;
 use rig::{Rig, ask, quick};
 use serde_json::{Value, json};
 use testkit::{matching, until};
@@ -19,7 +19,7 @@ pub(super) async fn entries(rig: &Rig, query: &str) -> Vec<Value> {
     let (mut all, mut cursor) = (Vec::new(), String::new());
     loop {
         let request = ask(&format!("GET /v1/operator/audit-log?limit=15{query}{cursor}"));
-        let page = rig.retry(request.token(&rig.operator), &["audit_upgrade"]).await.json();
+        let page = rig.send(request.token(&rig.operator)).await.json();
         all.extend_from_slice(page["entries"].as_array().unwrap_or_else(|| panic!("{page}")));
         let Some(next) = page["next"].as_str() else { return all.into_iter().rev().collect() };
         cursor = format!("&cursor={next}");
@@ -116,16 +116,14 @@ async fn each_token_and_query_is_named_and_pushes_no_change_out() {
 }
 
 #[tokio::test]
-async fn entries_wait_for_the_upgrade_and_only_repairs_go_on_without_a_disk() {
-    let rig = Rig::of_release_2(&quick()).await;
+async fn entries_wait_for_the_log_and_only_repairs_go_on_without_a_disk() {
+    let rig = Rig::start(&Config { shards: 1, ..quick() }).await;
     let operate = async |line: &str, body| outcome(&send(&rig, &rig.operator, line, body).await);
     let (spool, aside) = (rig.data.join("audit.jsonl"), rig.data.join("aside"));
+    let quarantine = format!("shards/0/quarantined/audit.log/{}", CHANGE_LOG.0);
+    assert_eq!(operate(&format!("PUT {quarantine}"), NONE).await, "ok");
     fs::write(&spool, "\n{\"id\": \"cut short by a cra").unwrap();
-    assert_eq!(
-        operate("POST keys", json!({ "name": "a", "scopes": ["all"] })).await,
-        "keyring_upgrade"
-    );
-    assert_eq!(operate("GET audit-log", NONE).await, "audit_upgrade");
+    assert_eq!(operate("PUT reserved-handles/heron", json!({})).await, "ok");
 
     // Nothing can be appended to a folder.
     fs::rename(&spool, &aside).and_then(|()| fs::create_dir(&spool)).unwrap();
@@ -134,14 +132,11 @@ async fn entries_wait_for_the_upgrade_and_only_repairs_go_on_without_a_disk() {
     fs::remove_dir(&spool).and_then(|()| fs::rename(&aside, &spool)).unwrap();
     rig.register("kestrel").await;
 
-    assert_eq!(operate("PUT release", json!({ "release": Release::NEWEST.0 })).await, "ok");
-    let expected = [
-        "CreateKey name=a scopes=[\"all\"] keyring_upgrade",
-        "AddReservedHandle handle=kestrel not_ready",
-        "DeleteSilence name=night ok",
-        &format!("Finalize release={} ok", Release::NEWEST.0),
-    ];
-    shows(&rig, "", &expected).await;
+    assert_eq!(operate(&format!("DELETE {quarantine}"), NONE).await, "ok");
+    let expected =
+        ["AddReservedHandle handle=heron ok", "AddReservedHandle handle=kestrel not_ready"];
+    shows(&rig, "&operation=AddReservedHandle", &expected).await;
+    shows(&rig, "&operation=DeleteSilence", &["DeleteSilence name=night ok"]).await;
     until("the spool is removed", async || !spool.exists()).await;
 }
 

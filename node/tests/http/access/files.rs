@@ -21,10 +21,10 @@ use crate::videos::{ended, with_worker};
 /// Delay of a late body. One that follows its head sooner is not authenticated again.
 const BODY_DELAY: Duration = Duration::from_millis(100);
 
-pub(super) const PUBLIC: Option<&str> = Some("public, max-age=31536000, immutable");
+const PUBLIC: Option<&str> = Some("public, max-age=31536000, immutable");
 pub(super) const PRIVATE: Option<&str> = Some("private, no-cache");
 
-pub(super) async fn send(rig: &Rig, user: &User, line: &str, body: Value) -> Answer {
+async fn send(rig: &Rig, user: &User, line: &str, body: Value) -> Answer {
     let request = ask(line).token(&user.token);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
@@ -58,22 +58,17 @@ async fn finds_attached(rig: &Rig, user: &User, counts: [(&str, u64); 4]) {
     }
 }
 
-pub(super) async fn picture(rig: &Rig, user: &User) -> String {
+async fn picture(rig: &Rig, user: &User) -> String {
     let file = processed(rig, user, "a.jpg", &photo(500, 300)).await;
     file["file"].as_str().expect("an id").to_owned()
 }
 
-pub(super) async fn video(rig: &Rig, user: &User) -> String {
+async fn video(rig: &Rig, user: &User) -> String {
     ended(rig, user, "good").await["video"].as_str().expect("an id").to_owned()
 }
 
 /// The addresses of a picture and a video of `owner`, as `viewer` gets them. The first two are never signed.
-pub(super) async fn addresses(
-    rig: &Rig,
-    owner: &User,
-    viewer: &User,
-    files: [&str; 2],
-) -> Vec<String> {
+async fn addresses(rig: &Rig, owner: &User, viewer: &User, files: [&str; 2]) -> Vec<String> {
     let [picture, video] = files;
     let sign = format!("GET /v1/users/{}/files/{picture}/address?width=100", owner.id);
     let signed = does(rig, viewer, &sign, Value::Null).await.field("address");
@@ -101,7 +96,7 @@ async fn public_addresses(rig: &Rig, owner: &User, files: [&str; 2]) -> Vec<Stri
 }
 
 /// Publishes a post, and yields the request that deletes it.
-pub(super) async fn publish(rig: &Rig, user: &User, visibility: &str, files: &[&str]) -> String {
+async fn publish(rig: &Rig, user: &User, visibility: &str, files: &[&str]) -> String {
     let post = json!({ "body": "", "visibility": visibility, "attachments": [{ "files": files }] });
     let published = does(rig, user, "POST /v1/me/feed", post).await;
     format!("DELETE /v1/me/posts/{}", published.field("post"))

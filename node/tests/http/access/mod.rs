@@ -14,4 +14,4 @@ mod posts;
 mod previews;
 mod rules;
 mod stores;
-mod upgrade;
+pub(crate) mod upgrade;

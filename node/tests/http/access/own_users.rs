@@ -22,7 +22,7 @@ use crate::socket::Socket;
 /// Creates the user `7`, and issues a token.
 async fn issue(rig: &Rig, ttl_seconds: u32) -> String {
     let create = ask("PUT /v1/operator/users/7").token(&rig.operator);
-    assert_eq!(outcome(&rig.retry(create, &["cluster_not_finalized"]).await), "ok");
+    assert_eq!(outcome(&rig.send(create).await), "ok");
     send(rig, &rig.operator, "POST users/7/tokens", json!({ "ttl_seconds": ttl_seconds }))
         .await
         .field("token")

@@ -2,8 +2,8 @@
 //!
 //! Covers: `keys`, `redis`, `stores`.
 
+use rig::ask;
 use rig::stores::{CLOSED, Site};
-use rig::{Rig, ask, quick};
 use serde_json::{Value, json};
 
 use super::keys::{Key, outcome};
@@ -32,13 +32,6 @@ async fn operators_create_list_change_and_delete_stores() {
     assert_eq!(site.rig.send(ask("GET /v1/stores").token(&token)).await.status, 404);
     let key = site.rig.send(ask("GET /v1/stores/a/keys/k").token(&token)).await;
     assert_eq!(key.code(), "store_access_denied");
-}
-
-#[tokio::test]
-async fn no_store_is_created_before_an_upgrade_is_finalized() {
-    let rig = Rig::of_release_2(&quick()).await;
-    let create = ask("POST /v1/stores").token(&rig.operator).json(r#"{"store":"a"}"#);
-    assert_eq!(rig.send(create).await.code(), "store_upgrade_pending");
 }
 
 #[tokio::test]

@@ -6,14 +6,13 @@ use actors::accounts::api::{ListSessions, UserId};
 use cluster::slots::{META, SLOTS};
 use cluster::storage::{Class, class_of};
 use entity::transaction::{Order, Range};
-use entity::{
-    Key, Method, Operating, Operation, ProblemClass, Release, Route, Service, Stop, data,
-};
+use entity::{Key, Method, Operating, Operation, ProblemClass, Route, Service, Stop, data};
 use rig::{Answer, Ask, Count, Rig, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::until;
 
 use super::UUID;
+use crate::access::upgrade::finalize;
 use crate::chat::person::{NONE, three};
 
 /// The status and the body of an answer, without what names the attempt.
@@ -185,18 +184,7 @@ async fn a_replaced_token_cannot_guess_the_key_to_its_successor() {
 
 #[tokio::test]
 async fn keys_outlast_the_upgrade() {
-    let rig = Rig::of_release_2(&quick()).await;
-    let finalize = async |release: u16| {
-        let body = json!({ "release": release }).to_string();
-        let request = ask("PUT /v1/operator/release").token(&rig.operator).json(body);
-        assert_eq!(rig.send(request).await.status, 204);
-        let hosted = || rig.client.router().all_hosted().into_iter().filter(|it| it.0 != META);
-        until("all shards write it", async || {
-            hosted().all(|(_, it)| it.release == Some(Release(release)))
-        })
-        .await;
-    };
-    finalize(4).await;
+    let rig = Rig::of_previous_release(&quick()).await;
     let account = json!({ "handle": "ben", "password": "correct horse" }).to_string();
     let register = ask("POST /v1/accounts").key("1").json(account.clone());
     let token = rig.send(register.clone()).await.field("token");
@@ -218,7 +206,7 @@ async fn keys_outlast_the_upgrade() {
     }
     let stored = stored_replies(&rig).await;
 
-    finalize(Release::NEWEST.0).await;
+    finalize(&rig).await;
     let new = sign_up(&rig).await;
     for (request, first) in sent {
         assert_eq!(reply(&rig.send(request).await), first);

@@ -298,15 +298,14 @@ async fn a_certificate_is_renewed_only_while_it_has_a_route() {
 #[tokio::test(flavor = "multi_thread")]
 async fn certificates_of_another_directory_are_ordered_anew() {
     let Some(mut pebble) = Pebble::new(119) else { return };
-    // The node applies its settings when the upgrade is finalized, as it does at a start.
-    let rig = Rig::of_release_2(&pebble.config()).await;
+    let rig = Rig::start(&pebble.config()).await;
     pebble.start(rig.address).await;
     order(&rig, "a.example").await;
     let before = settled(&rig, 1).await;
-    let former = AcmeAccount { directory: "staging".into(), credentials: "{}".into() };
-    call(&rig.client, &CatalogId::ONLY, &KeepAcmeAccount(former)).await.unwrap().unwrap();
     pebble.start(rig.address).await;
-    manage(&rig, "PUT", "release", json!({ "release": 4 })).await;
+    // As a node does at its start, if its settings name another directory than that of the certificate.
+    let adopt = AdoptAcmeDirectory { directory: "other".into() };
+    call(&rig.client, &CatalogId::ONLY, &adopt).await.unwrap().unwrap();
     until_renewed(&rig, &before[0]).await;
     assert_serves(&rig, &pebble.root(), "a.example").await;
 }
@@ -342,7 +341,7 @@ async fn an_existing_account_gets_the_contact_of_the_settings() {
     until("the contact arrives", async || received.borrow().contains(&payload)).await;
 }
 
-/// How many rows of entities have a text.
+/// How many rows of entities have a text in their key or value.
 fn rows_with(rig: &Rig, text: &str) -> usize {
     let all = Range { from: vec![0], to: vec![u8::MAX], order: Order::Up, limit: 100_000 };
     let hosted = rig.client.router().all_hosted().into_iter();
@@ -351,16 +350,17 @@ fn rows_with(rig: &Rig, text: &str) -> usize {
         let range = Prefix::of(group.id(), shard).range(&all);
         group.engine().scan(group.id(), &range).expect("they can be read")
     });
-    rows.filter(|(_, row)| String::from_utf8_lossy(row).contains(text)).count()
+    let has_text = |bytes: &[u8]| String::from_utf8_lossy(bytes).contains(text);
+    rows.filter(|(key, row)| has_text(key) || has_text(row)).count()
 }
 
 #[tokio::test]
-async fn keys_of_an_earlier_release_are_sealed_once_the_upgrade_is_finalized() {
+async fn private_keys_are_stored_sealed() {
     const KEY: &str = "a private key";
     // An authority that never answers leaves the order to the test.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let directory = format!("https://{}/dir", silent.local_addr().unwrap());
-    let rig = Rig::of_release_2(&quick().with("acme", "directory", directory)).await;
+    let rig = Rig::start(&quick().with("acme", "directory", directory)).await;
     let (client, catalog) = (&rig.client, &CatalogId::ONLY);
     let account = |key: &str| AcmeAccount { directory: "other".into(), credentials: key.into() };
     call(client, catalog, &KeepAcmeAccount(account(KEY))).await.unwrap().unwrap();
@@ -370,10 +370,11 @@ async fn keys_of_an_earlier_release_are_sealed_once_the_upgrade_is_finalized() {
     let report =
         ReportOrder { host: "a.example".into(), progress: OrderProgress::Issued(chain.clone()) };
     call(client, catalog, &report).await.unwrap().unwrap();
-    until("both keys are plain", async || matching(rows_with(&rig, KEY), |it| *it == 2)).await;
+    // A later row of the same entity shows that both keys have reached the engine.
+    manage(&rig, "PUT", "certificates/later.example", json!({})).await;
+    until("the later row is stored", async || rows_with(&rig, "later.example") > 0).await;
 
-    manage(&rig, "PUT", "release", json!({ "release": 4 })).await;
-    until("both keys are sealed", async || matching(rows_with(&rig, KEY), |it| *it == 0)).await;
+    assert_eq!(rows_with(&rig, KEY), 0);
     assert_eq!(call(client, catalog, &KeepAcmeAccount(account(""))).await, Ok(Ok(account(KEY))));
     let keys = ask(client, catalog, &ReadCertificateKeys {}).await.unwrap().unwrap();
     assert_eq!(keys.hosts[0].issued, Some(chain));

@@ -271,8 +271,8 @@ async fn bad_queries_are_refused_and_odd_ones_answered() {
 }
 
 #[tokio::test]
-async fn rows_of_release_2_are_indexed_and_a_frequent_query_is_cached() {
-    let rig = Rig::of_release_2(&quick()).await;
+async fn a_rebuild_reads_all_rows_and_a_frequent_query_is_cached() {
+    let rig = rig().await;
     let ann = Person::new(&rig, "ann").await;
     ann.publishes(json!("Old tea")).await;
     ann.searches("tea", &["Old [tea]"]).await;
@@ -290,11 +290,6 @@ async fn rows_of_release_2_are_indexed_and_a_frequent_query_is_cached() {
         counted("cached_queries").await > before
     })
     .await;
-    assert_eq!(
-        ann.get("/v1/me/searches").await["searches"],
-        json!([]),
-        "release 2 cannot read a history"
-    );
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! Credentials of release 3 go through an upgrade, a restore without their secret, and a replacement of the secret.
+//! Sealed credentials go through an upgrade, a restore without their secret, and a replacement of the secret.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -8,7 +8,7 @@ use actors::accounts::totp::{TotpKey, step};
 use boot::assembly::Stamp;
 use boot::world;
 use data_encoding::BASE32_NOPAD;
-use entity::{Id, Key};
+use entity::{Id, Key, Release};
 use serde_json::{Value, json};
 use testkit::{matching, wait_until};
 
@@ -29,11 +29,9 @@ struct Issued {
 }
 
 #[test]
-fn credentials_are_migrated_locked_without_their_secret_and_mended_with_it() {
-    let mut machines = of_release_3();
+fn credentials_are_locked_without_their_secret_and_mended_with_it() {
+    let mut machines = of_previous_release();
     let issued = Issued::by(&machines);
-    assert_eq!(issued.found_in(&back_up(&machines, "plain")), [true; 5]);
-    assert_eq!(machines.json("credentials")["pending_shards"], json!([0, 1]));
     wait_until("the upgrade is finalized", || machines.roost("finalize"));
     let key = machines.json("keys create auditor --scope audit")["secret"].take();
     assert_eq!(locked(&machines), [""; 0]);
@@ -146,13 +144,13 @@ impl Issued {
     }
 }
 
-/// An upgraded node, alone in a cluster that is not finalized yet.
-fn of_release_3() -> Machines {
+/// An upgraded node, alone in a cluster that is not finalized yet. Such a cluster does not encrypt its backups by default.
+fn of_previous_release() -> Machines {
     let mut machines = Machines::without_nodes("sealing");
     let data = machines.folder.join("a");
     let mut stamp = Stamp::check(&data, "roost", "a", 1).expect("the folder is new");
     let founder = json!({
-        "name": "a", "disk": stamp.disk, "zone": "", "weight": 100, "release": 3,
+        "name": "a", "disk": stamp.disk, "zone": "", "weight": 100, "release": Release::OLDEST.0,
         "address": format!("{}:17400", host('a')),
     });
     let founding =

@@ -9,7 +9,7 @@ use ::runtime::client::Client;
 use boot::assembly::{Founder, Founding, Stamp};
 use boot::secret::Secret;
 use config::Config;
-use entity::Service;
+use entity::{Release, Service};
 use gateway::Server;
 use gateway::part::Part;
 use roost::{App, Plugin};
@@ -95,19 +95,21 @@ impl Rig {
         Self::of(config, node::app().with(plugin)).await
     }
 
-    /// An upgraded node of a cluster that release 2 has founded. It stores what that release does, until it is finalized.
-    pub async fn of_release_2(config: &Config) -> Self {
+    /// An upgraded node of a cluster that the previous release has founded. It stores what that release does, until it is finalized.
+    pub async fn of_previous_release(config: &Config) -> Self {
         let bind = UdpSocket::bind(config.bind).and_then(|it| it.local_addr());
         let config = Config { bind: bind.expect("a port is free"), ..with_folder(config) };
         let Config { data, cluster, name, zone, weight, shards, copies, .. } = config.clone();
         let mut stamp = Stamp::check(&data, &cluster, &name, 1).expect("the folder is new");
         let (disk, address) = (stamp.disk.clone(), config.bind.to_string());
-        let founders = vec![Founder { name, disk, zone, weight, address, release: 2 }];
+        let founders =
+            vec![Founder { name, disk, zone, weight, address, release: Release::OLDEST.0 }];
         stamp
             .settle(&data, 1, Some(Founding { shards, copies, founders, restore: None }))
             .expect("it is ours");
         let rig = Self::in_folder(config, node::app()).await;
-        let is_new = async || rig.client.router().roster().nodes.values().any(|it| it.release > 2);
+        let roster = || rig.client.router().roster();
+        let is_new = async || roster().nodes.values().any(|it| it.release > Release::OLDEST.0);
         until("the node has registered its program", is_new).await;
         rig
     }
