@@ -60,7 +60,7 @@ fn body_start(tokens: &[Token], mut at: usize) -> Option<usize> {
 }
 
 /// The tokens of each item below `#[test]` or `#[cfg(test)]`.
-fn test_ranges(tokens: &[Token]) -> Vec<Range<usize>> {
+pub(crate) fn test_ranges(tokens: &[Token]) -> Vec<Range<usize>> {
     let is_test = |at: usize, words: &[&str]| {
         tokens.len() >= at + words.len()
             && words.iter().zip(&tokens[at..]).all(|(it, token)| token.is(it))

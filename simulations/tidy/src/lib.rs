@@ -12,6 +12,7 @@
 //! - [`closure`]: the crates that every application builds
 //! - [`sleeps`]: tests of whole nodes wait for conditions
 //! - [`gates`]: versions of others below which a known defect comes back
+//! - [`releases`]: code, layouts and prose that serve old releases
 //! - [`names`], [`wording`], [`comments`], [`leftovers`]: names, comments, leftovers
 //! - [`services`], [`limits`]: what every service brings; what its contract states
 //! - [`orphans`], [`twins`], [`documents`]: unreachable files, duplicate code, misplaced documents
@@ -38,6 +39,7 @@ pub mod paths;
 pub mod prose;
 pub mod purity;
 pub mod quotes;
+pub mod releases;
 pub mod run;
 pub mod services;
 pub mod size;

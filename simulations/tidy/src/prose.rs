@@ -61,7 +61,7 @@ pub fn vague_subjects(file: &File) -> Vec<Fault> {
 }
 
 /// The lines of a document with their numbers, without blocks of code and what stands in backticks.
-fn prose(file: &File) -> Vec<(usize, String)> {
+pub(crate) fn prose(file: &File) -> Vec<(usize, String)> {
     if !file.has_extension("md") {
         return Vec::new();
     }

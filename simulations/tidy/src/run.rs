@@ -4,7 +4,7 @@ use crate::fault::Fault;
 use crate::file::File;
 use crate::{
     closure, comments, contents, documents, gates, layers, leftovers, limits, names, orphans,
-    prose, purity, quotes, services, size, sleeps, twins, unit_tests, wording,
+    prose, purity, quotes, releases, services, size, sleeps, twins, unit_tests, wording,
 };
 
 type OfFile = fn(&File) -> Vec<Fault>;
@@ -12,7 +12,7 @@ type OfFile = fn(&File) -> Vec<Fault>;
 type OfTree = fn(&[File]) -> Vec<Fault>;
 
 /// Checks of one file.
-const OF_FILE: [OfFile; 24] = [
+const OF_FILE: [OfFile; 26] = [
     comments::comment_ratio,
     comments::commented_out_code,
     contents::code_in_contents,
@@ -30,6 +30,8 @@ const OF_FILE: [OfFile; 24] = [
     prose::vague_subjects,
     purity::impurities,
     purity::unordered_waits,
+    releases::release_comparisons,
+    releases::release_constants,
     size::long_file,
     size::long_functions,
     sleeps::fixed_sleeps,
@@ -40,13 +42,16 @@ const OF_FILE: [OfFile; 24] = [
 ];
 
 /// Checks of all files together.
-const OF_TREE: [OfTree; 12] = [
+const OF_TREE: [OfTree; 15] = [
     closure::growth,
     layers::edges,
     layers::insides,
     orphans::orphans,
     prose::unlinked_pages,
     quotes::quotations,
+    releases::downgrades,
+    releases::old_layout_uses,
+    releases::old_versions,
     services::incomplete_services,
     services::undocumented_settings,
     size::long_crates,

@@ -72,7 +72,7 @@ impl OpenSearch {
         rig
     }
 
-    /// An index of the previous release is adopted, and then refused to other clusters, also of the same name.
+    /// An index that names no owner is adopted, and then refused to other clusters, also of the same name.
     async fn check_owner(&self) {
         let owner = self.rig("owned").await;
         let ann = Person::new(&owner, "ann").await;
