@@ -6,7 +6,7 @@ use chat::chat::api::{
     ChatInboxId, ChatMessage, ChatRole, ConversationId, InspectMessage, PageWritten, Summarize,
     find_messages, listed_conversations, read_details,
 };
-use drive::drive::api::{DriveId, EntryId, PageEntries};
+use drive::drive::api::{DriveId, EntryId, EntryPage, PageEntries};
 use entity::{Id, Operating, Stop, data};
 use files::media::api::{FileId, LibraryId, ListFiles};
 use links::links::api::{LinkOwnerId, ListLinks, ReadLink};
@@ -17,8 +17,10 @@ use search::search::api::{ListSearches, SearcherId};
 use social::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
 use social::follows::api::{FollowerId, Following};
 use social::notifications::api::{DispatcherId, ReadPreferences};
-use social::polls::api::{PagePolls, PageVotedPolls, PollId, PollView, PollsterId, Results};
-use social::posts::api::{AuthorId, Comments, ExportPosts, FindFollowers, PostId, Posts};
+use social::polls::api::{
+    PagePolls, PageVotedPolls, PollId, PollView, PollsPage, PollsterId, Results,
+};
+use social::posts::api::{AuthorId, ExportPosts, FindFollowers, PostId};
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
 use upstreams::identities::api::{IdentityOwnerId, ListIdentities};
 
@@ -223,8 +225,8 @@ fn identities(
     limit: PageLimit,
     cx: &mut Operating<'_>,
 ) -> Result<Part, Stop> {
-    let list = cx.if_supported(|cx| cx.ask(&IdentityOwnerId(owner), &ListIdentities {}))?;
-    let all = (0..).map(Id).zip(list.into_iter().flatten().flat_map(|it| it.identities));
+    let list = cx.ask(&IdentityOwnerId(owner), &ListIdentities {})?;
+    let all = (0..).map(Id).zip(list.into_iter().flat_map(|it| it.identities));
     let (rows, next) = page(all.filter(|it| Some(it.0) > after).collect(), limit.items());
     Ok(Part { items: rows.into_iter().map(|it| ExportItem::Identity(it.1)).collect(), next })
 }
@@ -236,32 +238,26 @@ fn reports(list: &PageOwnReports, cx: &mut Operating<'_>) -> Result<Part, Stop> 
 }
 
 fn searches(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
-    let recent = cx.if_supported(|cx| cx.ask(&SearcherId(owner), &ListSearches {}))?;
-    let recent = recent.into_iter().flatten().filter(|it| !it.searches.is_empty());
+    let recent = cx.ask(&SearcherId(owner), &ListSearches {})?;
+    let recent = recent.into_iter().filter(|it| !it.searches.is_empty());
     Ok(Part { items: recent.map(ExportItem::Searches).collect(), next: None })
 }
 
 fn views(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
-    let viewer = cx.if_supported(|cx| Ok(cx.ask(&ViewerId(owner), &ReadViewer {})??.history))?;
-    let history = viewer.into_iter().filter(|it| *it != ViewHistory::default());
+    let history = cx.ask(&ViewerId(owner), &ReadViewer {})??.history;
+    let history = [history].into_iter().filter(|it| *it != ViewHistory::default());
     Ok(Part { items: history.map(ExportItem::Views).collect(), next: None })
 }
 
 fn entries(owner: UserId, list: PageEntries, cx: &mut Operating<'_>) -> Result<Part, Stop> {
-    let page = cx.if_supported(|cx| Ok(cx.ask(&DriveId(owner), &list)??))?;
-    let (entries, next) = page.map_or_default(|it| (it.entries, it.next));
+    let EntryPage { entries, next } = cx.ask(&DriveId(owner), &list)??;
     let items = entries.into_iter().map(ExportItem::DriveEntry).collect();
     Ok(Part { items, next: next.map(|it| it.0) })
 }
 
 fn texts(author: AuthorId, list: &ExportPosts, cx: &mut Operating<'_>) -> Result<Part, Stop> {
-    let ExportPosts { before, limit, is_in_feeds } = *list;
-    let page = match cx.if_supported(|cx| cx.ask(&author, list))? {
-        Some(page) => page?,
-        None if is_in_feeds => cx.ask(&author, &Posts { before, limit })??,
-        None => cx.ask(&author, &Comments { before, limit })??,
-    };
-    let item = if is_in_feeds { ExportItem::Post } else { ExportItem::Comment };
+    let page = cx.ask(&author, list)??;
+    let item = if list.is_in_feeds { ExportItem::Post } else { ExportItem::Comment };
     Ok(Part { items: page.posts.into_iter().map(item).collect(), next: page.next.map(|it| it.0) })
 }
 
@@ -309,9 +305,7 @@ fn polls(owner: UserId, list: &PagePolls, cx: &mut Operating<'_>) -> Result<Part
 }
 
 fn votes(owner: UserId, page: PagePolls, cx: &mut Operating<'_>) -> Result<Part, Stop> {
-    let list = PageVotedPolls { page };
-    let voted = cx.if_supported(|cx| Ok(cx.ask(&PollsterId(owner), &list)??))?;
-    let (polls, next) = voted.map_or_default(|it| (it.polls, it.next));
+    let PollsPage { polls, next } = cx.ask(&PollsterId(owner), &PageVotedPolls { page })??;
     let results = cx.ask_many(polls.iter().map(|poll| (*poll, Results {})))?;
     let own = polls.into_iter().zip(results).filter_map(|(poll, it)| {
         let PollView { question, choices: offered, chosen, .. } = it.ok()?;

@@ -43,7 +43,7 @@ fn a_public_use_outlasts_any_number_of_others() {
 }
 
 #[test]
-fn a_poll_of_release_2_learns_its_origin_unless_it_is_erased() {
+fn an_old_poll_learns_its_origin_unless_it_is_erased() {
     let mut world = World::new(0);
     let choices = vec!["Yes".to_owned(), "No".to_owned()];
     let poll = OpenPoll { question: "Tea?".to_owned(), choices, lasting_seconds: 60 };

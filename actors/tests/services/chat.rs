@@ -1,4 +1,4 @@
-//! Chat with blocks and accounts: suspensions, invitations of release 2, and who shares the rendering of live items.
+//! Chat with blocks and accounts: suspensions, old invitations, and who shares the rendering of live items.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ const MEMBER: u128 = 2;
 const INVITED: u128 = 3;
 const LATE: u128 = 4;
 
-/// Tables that release 2 did not write: `waiting` and `blocks` of an inbox, and `inviters` of a conversation.
+/// Tables that older data lacks: `waiting` and `blocks` of an inbox, and `inviters` of a conversation.
 const LATER_OF_INBOX: [u8; 2] = [5, 6];
 const LATER_OF_CONVERSATION: [u8; 1] = [14];
 
@@ -55,8 +55,8 @@ fn create(world: &mut World, kind: &str) -> ConversationId {
     chat
 }
 
-/// Leaves an invitation by the member, and all blocks so far, as release 2 stored them.
-fn invite_in_release_2(world: &mut World, chat: ConversationId) {
+/// Leaves an invitation by the member, and all blocks so far, without these tables.
+fn invite_without_inviter(world: &mut World, chat: ConversationId) {
     let inbox = Address { kind: ChatInboxes::TAG, key: user(INVITED).to_bytes() };
     let (member, invite) = (Caller::Account(Id(MEMBER)), Invite { user: user(INVITED) });
     // Creates the inbox, unless a block has.
@@ -84,11 +84,11 @@ fn is_on_roster(world: &mut World, chat: ConversationId) -> bool {
 const UNKNOWN: Answered = Err((404, "conversation_unknown"));
 
 #[test]
-fn a_block_ends_an_invitation_of_release_2() {
+fn a_block_ends_an_old_invitation() {
     for sides in [(INVITED, MEMBER), (MEMBER, INVITED)] {
         let mut world = world(0, 1..5);
         let chat = create(&mut world, "group");
-        invite_in_release_2(&mut world, chat);
+        invite_without_inviter(&mut world, chat);
         tell(
             &mut world,
             OWNER,
@@ -107,14 +107,14 @@ fn a_block_ends_an_invitation_of_release_2() {
 }
 
 #[test]
-fn a_block_of_release_2_holds_against_an_invitation() {
+fn an_old_block_holds_against_an_invitation() {
     for sides in [(INVITED, MEMBER), (MEMBER, INVITED)] {
         for is_taken_back in [false, true] {
             let mut world = world(0, 1..4);
             let (group, channel) = (create(&mut world, "group"), create(&mut world, "channel"));
             block(&mut world, "PUT", sides);
-            invite_in_release_2(&mut world, group);
-            invite_in_release_2(&mut world, channel);
+            invite_without_inviter(&mut world, group);
+            invite_without_inviter(&mut world, channel);
             if is_taken_back {
                 block(&mut world, "DELETE", sides);
             }
@@ -132,11 +132,11 @@ fn a_block_of_release_2_holds_against_an_invitation() {
 }
 
 #[test]
-fn another_member_invites_anew_after_a_block_of_release_2() {
+fn another_member_invites_anew_after_an_old_block() {
     let mut world = world(0, 1..4);
     let chat = create(&mut world, "group");
     block(&mut world, "PUT", (INVITED, MEMBER));
-    invite_in_release_2(&mut world, chat);
+    invite_without_inviter(&mut world, chat);
     tell(&mut world, OWNER, &format!("PUT /v1/conversations/{chat}/invitations/{}", user(INVITED)));
     assert!(is_listed(&mut world));
     assert!(join(&mut world, INVITED, chat).is_ok());

@@ -1,16 +1,15 @@
-//! The drive: lost histories, modes, saves by renaming, pins, the revisions of members, labels for search, and a cluster that is not finalized.
+//! The drive: lost histories, modes, saves by renaming, pins, the revisions of members, and labels for search.
 
 use std::time::Duration;
 
 use actors::accounts::api::UserId;
 use actors::drive::api::{
     AddLink, BlockHash, CHANGES_MAX, COMMITTED_MAX, ChangeGuarded, CreateDriveFolder, DriveError,
-    DriveId, FileMode, FindEntry, FindRevision, LabelShares, LinkSecrets, ListDriveChanges,
+    DriveId, FindEntry, FindRevision, LabelShares, LinkSecrets, ListDriveChanges,
     ListDriveRevisions, NoteBlocks, ReadDriveEntry, ReadableShares, RestoreDriveRevision, Role,
-    SetDriveAttributes, ShareDriveFolder, ShareKey, call_drive,
+    SetDriveAttributes, ShareDriveFolder, ShareKey,
 };
-use entity::operation::Step;
-use entity::{Caller, Id, Operating, Release};
+use entity::{Caller, Id, Release};
 use serde_json::{Value, from_value, json};
 
 use crate::world::{Answered, World};
@@ -370,9 +369,8 @@ fn a_batch_with_too_many_pins_is_refused() {
 }
 
 #[test]
-fn a_drive_of_release_3_gets_modes_and_labels_once_it_is_finalized() {
+fn a_member_asks_once_for_labels_and_finds_all_that_is_shared() {
     let world = &mut World::new(0);
-    world.finalized = Release(3);
     for number in 0..120 {
         let path = format!("/team/{number}/a").parse().unwrap();
         world
@@ -380,14 +378,7 @@ fn a_drive_of_release_3_gets_modes_and_labels_once_it_is_finalized() {
             .unwrap();
     }
     share(world, "/team");
-    let private = json!({ "path": "/a", "mode": 0o600 });
-    assert_eq!(commit(world, private.clone()), Err((409, "cluster_not_finalized")));
-    let listed = request(world, "GET entries", &json!({})).unwrap();
     world.pass(Duration::from_secs(1));
-
-    world.finalized = Release(4);
-    commit(world, private).unwrap();
-    assert_eq!(verdict(world, &listed), (true, true));
     assert!(world.ask(&BEN, &ReadableShares {}).unwrap().needs_labels);
     world.call(&BEN, &LabelShares {}).unwrap();
     world.pass(Duration::from_secs(1));
@@ -398,15 +389,4 @@ fn a_drive_of_release_3_gets_modes_and_labels_once_it_is_finalized() {
     // Its label has not followed yet.
     webdav(world, "move /team/7 /7");
     assert_eq!(found(world, "/7/a"), None);
-}
-
-#[test]
-fn commands_without_a_mode_have_the_layout_that_release_3_reads() {
-    for (mode, version) in [(None, 1), (Some(FileMode::new(0o700)), 2)] {
-        let (caller, path) = (Caller::Operator, "/a".parse().unwrap());
-        let mut cx = Operating::new(&caller, &[]);
-        call_drive(ANN, &CreateDriveFolder { share: None, path, mode, folder: None }, &mut cx)
-            .unwrap_err();
-        assert!(matches!(cx.into_step(), Some(Step::Call(it)) if it.body[0] == version));
-    }
 }

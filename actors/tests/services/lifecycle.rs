@@ -52,13 +52,11 @@ fn put(world: &mut World, key: &str, text: &str) -> Id {
     world.call(&OWNER, &put).expect("there is room").version.expect("versions are kept")
 }
 
-fn list(limit: u32) -> ListVersions {
-    ListVersions { bucket: BUCKET.into(), prefix: String::new(), after: None, limit }
-}
-
 /// All versions as `key=text`; a delete marker has no text.
 fn versions(world: &mut World) -> Vec<String> {
-    let page = world.ask(&OWNER, &PageVersions { list: list(1_000), after_version: None });
+    let list =
+        ListVersions { bucket: BUCKET.into(), prefix: String::new(), after: None, limit: 1_000 };
+    let page = world.ask(&OWNER, &PageVersions { list, after_version: None });
     let versions = page.expect("it is there").versions.into_iter();
     versions.map(|it| format!("{}={}", it.object.key, it.object.etag)).collect()
 }
@@ -132,16 +130,4 @@ fn an_object_that_was_replaced_since_it_was_read_is_not_deleted() {
     let object = DeletedKey { key: "a".into(), version: None };
     let deleted = world.call(&OWNER, &DeleteIfUnchanged { bucket: BUCKET.into(), object, read });
     assert_eq!(deleted, Err(DeleteIfError::Changed));
-}
-
-#[test]
-fn pages_for_release_2_end_behind_a_key() {
-    let mut world = bucket(LifecycleRule::default());
-    for key in ["a", "a", "a", "b", "b"] {
-        put(&mut world, key, "x");
-    }
-    for limit in [1, 4] {
-        let page = world.ask(&OWNER, &list(limit)).unwrap();
-        assert_eq!((page.versions.len(), page.next.as_deref()), (3, Some("a")));
-    }
 }

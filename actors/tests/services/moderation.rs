@@ -8,7 +8,7 @@ use actors::media::api::{
 };
 use actors::moderation::api::{EVIDENCE_TTL, file_audience};
 use actors::videos::api::{ReadVideo, VideoId, VideoState};
-use entity::{Caller, Id, Release};
+use entity::{Caller, Id};
 use serde_json::{Value, json};
 
 use crate::world::{Answered, World};
@@ -258,19 +258,6 @@ fn moderators_are_notified_of_open_cases_but_not_of_their_own() {
     assert_eq!(site.send(ANN, ACTIONS, &dismiss), Err((403, "moderation_own_subject")));
     site.must(MIA, ACTIONS, &dismiss);
     assert_eq!(notified(&mut site), [false; 3]);
-}
-
-#[test]
-fn evidence_and_bars_wait_for_the_finalized_upgrade() {
-    let mut site = Site::new(1);
-    site.world.finalized = Release(3);
-    site.report().unwrap();
-    site.delete();
-    assert_eq!(site.kept(), (Value::Null, false));
-    site.subject = json!({ "conversation": FILE });
-    let refused = Err((409, "cluster_not_finalized"));
-    assert_eq!(site.report(), refused);
-    assert_eq!(site.send(MIA, "PUT /v1/moderation/tags/spam", &json!({})), refused);
 }
 
 #[test]

@@ -24,7 +24,7 @@ use crate::world::{Answered, World};
 /// The user whose notifications are looked at.
 const READER: u128 = 1;
 
-/// The tables of an inbox, and of a dispatcher, that release 2 did not write.
+/// The tables of an inbox, and of a dispatcher, that older data lacks.
 const LATER_TABLES: [u8; 3] = [7, 8, 9];
 
 fn caller(number: u128) -> Caller {
@@ -118,13 +118,13 @@ fn forget_later_tables<K: Kind>(world: &mut World) {
 
 #[test]
 fn comments_follow_edits_and_deletions_in_the_list_and_in_jobs() {
-    for is_of_release_2 in [false, true] {
+    for is_old in [false, true] {
         let mut world = world(0, 1..4);
         let post = publish(&mut world, READER, &json!({ "body": "Hello" }));
         let first = comment(&mut world, 2, &post, "first");
         let second = comment(&mut world, 3, &post, "second");
         let job = stored(&world).remove(0);
-        if is_of_release_2 {
+        if is_old {
             forget_later_tables::<Inboxes>(&mut world);
         }
 
@@ -231,7 +231,7 @@ fn what_is_sent_but_not_listed_follows_too() {
 }
 
 #[test]
-fn what_release_2_did_not_list_is_still_sent() {
+fn what_an_old_inbox_did_not_list_is_still_sent() {
     let mut world = world(0, 1..3);
     let categories = ["comment", "test"].map(Category::new);
     let Ok(()) = world.call(&InboxId(user(READER)), &Hide { categories: categories.to_vec() });
@@ -251,12 +251,12 @@ fn what_release_2_did_not_list_is_still_sent() {
 }
 
 #[test]
-fn a_comment_that_was_deleted_under_release_2_has_no_text() {
+fn a_deleted_comment_of_an_old_notification_has_no_text() {
     let mut world = world(0, 1..3);
     let post = publish(&mut world, READER, &json!({ "body": "Hello" }));
     let answer = comment(&mut world, 2, &post, "first");
     tell(&mut world, 2, &format!("DELETE /v1/me/posts/{answer}"));
-    // Release 2 withdrew nothing.
+    // Older data has notifications that were never withdrawn.
     let [answer, post] = [(2, answer), (READER, post)]
         .map(|(by, post)| PostRef { author: user(by), post: post.parse().expect("an id") });
     let notice = Notice { excerpt: "first".to_owned(), ..Notice::of_comment(answer, post) };

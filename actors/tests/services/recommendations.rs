@@ -11,7 +11,7 @@ use actors::recommendations::api::{
     CHART_AUTHOR_MAX, COUNTS_TTL, COVISITS_MAX, ChartId, DISMISSED_MAX, Dismiss, DismissError,
     ListChart, ListCovisits, ReadViewer, ViewHistory, ViewedPostId, ViewerId,
 };
-use entity::{Caller, Id, Release};
+use entity::{Caller, Id};
 use serde_json::{Value, json};
 
 use crate::feeds::{delete, follow, user, world};
@@ -473,7 +473,4 @@ fn a_user_opts_out_of_being_recommended() {
         assert_eq!(request(world, 3, "GET /v1/me/discoverability", &json!({})), Ok(choice));
         assert_eq!([people(world, 1).len(), posts(world, 1).len()], [count; 2]);
     }
-    world.finalized = Release(3);
-    let refused = request(world, 3, route, &json!({ "is_discoverable": false }));
-    assert_eq!(refused, Err((409, "cluster_not_finalized")));
 }

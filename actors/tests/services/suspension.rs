@@ -8,13 +8,13 @@ use actors::chat::api::{Append, ConversationId, Seq, StartDirect, TakeDownMessag
 use actors::notifications::api::InboxCounts;
 use actors::notifications::{InboxChange, NotificationEvent, NotificationsChannel};
 use actors::posts::api::{
-    AuthorId, BarTag, IndexPosts, Publish, RestorePost, TagName, TakeDownPost,
+    AuthorId, BarTag, IndexPosts, Publish, RestorePost, SetSuspended, TagName, TakeDownPost,
 };
 use actors::search::api::{
     BlockSuggestion, BlocklistId, ForgetSearches, IsSuggested, NoteSearches, QueryCounterId,
     Searched, SearcherId, UnblockSuggestion,
 };
-use entity::{Caller, Channel, Release};
+use entity::{Caller, Channel};
 use serde_json::{Value, json};
 
 use crate::feeds::{delete, follow, unfollow, user, world};
@@ -264,13 +264,15 @@ fn a_restored_post_is_listed_again_for_those_who_hear_of_its_author() {
 }
 
 #[test]
-fn the_backfill_spreads_a_suspension_of_release_3() {
+fn the_backfill_spreads_an_old_suspension() {
     let world = &mut world(0, 1..3);
     follow(world, 2, 1);
-    world.finalized = Release(3);
-    set(world, 2, Suspended);
+    world.settle();
+    // The author has its row, and no sweep has begun.
+    let Ok(()) = world.call(&AuthorId(user(2)), &SetSuspended { is_suspended: true });
+    world.drop_messages();
+    world.call(&user(2), &SetStanding { standing: Suspended }).expect("it is there");
     assert_eq!(follows(world), json!([1, 0]));
-    world.finalized = Release::NEWEST;
     let Ok(_) = world.call(&AuthorId(user(2)), &IndexPosts { after: None });
     assert_eq!(follows(world), json!([0, 0]));
 }
@@ -290,11 +292,6 @@ fn a_popular_search_needs_enough_accounts_that_are_not_suspended() {
         set(world, by, standing);
         assert_eq!(world.ask(&counter, &tea), Ok(expected));
     }
-
-    // Nodes of release 3 do not know the command, so it is not sent.
-    world.finalized = Release(3);
-    set(world, 3, Suspended);
-    assert_eq!(world.ask(&counter, &tea), Ok(true));
 }
 
 #[test]

@@ -33,6 +33,7 @@ pub use crate::chat::limits::*;
 pub use crate::chat::messages::{AppendWithCustom, ChangeMessage};
 pub use crate::chat::names::{AnnounceName, NotePeerName};
 pub use crate::chat::notices::RewordInvitations;
+use crate::chat::old_layouts::DeliverChangeV1;
 pub use crate::chat::pending::{
     AdmitFollowers, EndPending, Outreach, OutreachError, ReachFollowers, RevokeInvitations,
 };
@@ -41,7 +42,6 @@ pub use crate::chat::read::{find_messages, read_message};
 pub use crate::chat::refusals::{
     ConversationError, InboxFullError, ListingError, MessageError, NoMemberError, PinMessageError,
 };
-use crate::chat::released::{DeliverChangeV1, DeliveredChangesV1};
 pub use crate::chat::searchable::{ReadableConversations, visible_messages};
 pub use crate::chat::start::CreateConversation;
 pub use crate::chat::suspension::{
@@ -405,7 +405,7 @@ pub struct RosterEntry {
 }
 
 /// Hands a change to the devices of a user. It is also the item of the streams that clients follow.
-#[data(version = 2, release = 4, previous = DeliverChangeV1)]
+#[data(version = 2, previous = DeliverChangeV1)]
 pub struct DeliverChange {
     /// Where.
     pub conversation: ConversationId,
@@ -471,7 +471,7 @@ pub struct ReadDeliveries {
 }
 
 /// Changes in an inbox.
-#[data(version = 2, release = 4, previous = DeliveredChangesV1)]
+#[data(version = 2)]
 pub struct DeliveredChanges {
     /// The oldest first, at most [`CHANGES_MAX`].
     pub changes: Vec<DeliverChange>,

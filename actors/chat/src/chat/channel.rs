@@ -100,7 +100,6 @@ impl Channel for ConversationChannel {
         readers: &[Id],
         cx: &mut Operating<'_>,
     ) -> Result<Vec<Id>, Stop> {
-        // During an upgrade, a node of release 2 does not answer.
         let asked = items.first().map(|it| (it.conversation, ListDepartures {}));
         let answers = cx.ask_reachable(asked)?.into_iter().flatten();
         let mut differing: BTreeSet<UserId> = answers.flat_map(|Ok(it)| it.users).collect();

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use base::released::call_new;
 use entity::{Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, data};
 
 use crate::chat::access::Access;
@@ -10,7 +9,7 @@ use crate::chat::api::{
     ChatMessage, ConversationDeleted, ConversationError, ConversationId, MessageDeleted, Seq,
 };
 use crate::chat::conversation::{Conversation, Cx};
-use crate::chat::details::{check_release, store_details};
+use crate::chat::details::store_details;
 use crate::chat::directory::delist;
 use crate::chat::file_uses;
 use crate::chat::tables::{
@@ -44,14 +43,13 @@ impl Operation for DeleteConversation {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        call_new(&self.conversation, self, ConversationError::NotFinalized, cx)
+        Ok(cx.call(&self.conversation, self)??)
     }
 }
 
 impl Handle<DeleteConversation> for Conversation {
     fn handle(&mut self, _: DeleteConversation, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
         self.require(Access::Own, cx)?;
-        check_release(cx)?;
 
         self.name = None;
         store_details(|it| it.picture = None, cx);

@@ -3,9 +3,8 @@
 //! They are a row with a query of its own, because every message rewrites the head, and every list reads all summaries.
 
 use base::accounts::api::UserId;
-use base::custom::{CUSTOM_SINCE, Custom};
+use base::custom::Custom;
 use base::outcome::{PARTLY_DONE, partly_done};
-use base::released::call_new;
 use base::text::is_blank;
 use base::version::{check_supported, field, is_outdated};
 use entity::route::present;
@@ -19,8 +18,8 @@ use crate::chat::api::{
     TOPIC_CHARS_MAX,
 };
 use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::old_layouts::UpdateConversationV1;
 use crate::chat::read::{ConversationView, ReadConversation};
-use crate::chat::released::UpdateConversationV1;
 use crate::chat::start::InviteToConversation;
 use crate::chat::tables::{Details, Members, Messages};
 use crate::chat::write::check_peer;
@@ -126,14 +125,13 @@ impl Operation for UpdateConversation {
                 return Err(ConversationError::Picture.into());
             }
         }
-        call_new(&conversation, self, ConversationError::NotFinalized, cx)?;
+        cx.call(&conversation, self)??;
         ReadConversation { conversation }.run(cx).map_err(partly_done)
     }
 }
 
 impl Handle<CreateWithCustom> for Conversation {
     fn handle(&mut self, with: CreateWithCustom, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
-        check_release(cx)?;
         if self.version == 0 {
             store_details(|it| it.custom = Some(with.custom), cx);
             self.handle(with.create, cx)?;
@@ -178,7 +176,6 @@ impl Handle<UpdateConversation> for Conversation {
 
         // The event of the edit needs the new fields. If the edit is refused, the transaction stores nothing.
         if is_for_groups || custom.is_some() {
-            check_release(cx)?;
             let own = |file| ConversationPicture { owner: actor, file };
             let change = |it: &mut ConversationDetails| {
                 it.topic = topic.unwrap_or(it.topic.take());
@@ -209,30 +206,23 @@ impl Answer<ReadDetails> for Conversation {
 }
 
 impl Conversation {
-    /// Publishes [`ConversationWritten`], which nodes of release 3 do not know.
+    /// Publishes [`ConversationWritten`].
     pub(super) fn publish_settings(&self, actor: UserId, cx: &mut Cx<'_>) {
-        if cx.release() >= CUSTOM_SINCE {
-            let Self { kind, is_read_only, .. } = *self;
-            let (conversation, name) = (cx.key(), self.name.clone());
-            let ConversationDetails { topic, category, picture, custom, .. } = details(cx);
-            cx.publish(&ConversationWritten {
-                conversation,
-                actor,
-                kind,
-                name,
-                is_read_only,
-                topic,
-                category,
-                picture,
-                custom,
-            });
-        }
+        let Self { kind, is_read_only, .. } = *self;
+        let (conversation, name) = (cx.key(), self.name.clone());
+        let ConversationDetails { topic, category, picture, custom, .. } = details(cx);
+        cx.publish(&ConversationWritten {
+            conversation,
+            actor,
+            kind,
+            name,
+            is_read_only,
+            topic,
+            category,
+            picture,
+            custom,
+        });
     }
-}
-
-/// Refuses what nodes of release 3 could not go on with.
-pub(super) fn check_release(cx: &Cx<'_>) -> Result<(), ConversationError> {
-    if cx.release() < CUSTOM_SINCE { Err(ConversationError::NotFinalized) } else { Ok(()) }
 }
 
 /// Whether a text has a visible character, and is not too long.
@@ -240,11 +230,8 @@ pub(super) fn fits(text: &str, chars_max: usize) -> bool {
     !is_blank(text) && text.chars().count() <= chars_max
 }
 
-/// Changes the details, and fixes the time of creation. Before the upgrade is finalized there are none to store.
+/// Changes the details, and fixes the time of creation.
 pub(super) fn store_details(change: impl FnOnce(&mut ConversationDetails), cx: &mut Cx<'_>) {
-    if cx.release() < CUSTOM_SINCE {
-        return;
-    }
     let mut row = details(cx);
     let before = row.picture;
     change(&mut row);
@@ -261,7 +248,7 @@ pub(super) fn store_details(change: impl FnOnce(&mut ConversationDetails), cx: &
     }
 }
 
-/// The details of each conversation. A leader of release 3 has none, and a user may have left a moment ago.
+/// The details of each conversation. A user may have left a moment ago.
 ///
 /// # Errors
 ///
@@ -270,10 +257,9 @@ pub fn read_details(
     all: &[(ConversationId, Summary)],
     cx: &mut Operating<'_>,
 ) -> Result<Vec<ConversationDetails>, Stop> {
-    let found = cx.if_supported(|cx| cx.ask_many(all.iter().map(|it| (it.0, ReadDetails {}))))?;
-    let mut found = found.into_iter().flatten();
-    let details = all.iter().map(|(id, summary)| {
-        found.next().and_then(Result::ok).unwrap_or_else(|| unstored(*id, || summary.active_at))
+    let found = cx.ask_many(all.iter().map(|it| (it.0, ReadDetails {})))?;
+    let details = all.iter().zip(found).map(|((id, summary), found)| {
+        found.unwrap_or_else(|_| unstored(*id, || summary.active_at))
     });
     Ok(details.collect())
 }

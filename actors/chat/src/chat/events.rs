@@ -5,7 +5,7 @@ use base::custom::Custom;
 use entity::{data, event};
 
 use crate::chat::api::{ConversationId, ConversationKind, ConversationPicture, Seq};
-use crate::chat::released::MessageWrittenV1;
+use crate::chat::old_layouts::MessageWrittenV1;
 
 event! {
     MessageWritten "chat.written"
@@ -17,7 +17,7 @@ event! {
 }
 
 /// A message was sent or edited: a search index replaces what it has of it.
-#[data(version = 2, release = 4, previous = MessageWrittenV1)]
+#[data(version = 2, previous = MessageWrittenV1)]
 pub struct MessageWritten {
     /// Where.
     pub conversation: ConversationId,

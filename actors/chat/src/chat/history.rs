@@ -9,7 +9,6 @@ use crate::chat::access::{Access, caller};
 use crate::chat::api::{ChatMessage, MessageError, NoMemberError, Seq};
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::messages::{reactions_of, stored};
-use crate::chat::released::StoredMessagesV1;
 use crate::chat::tables::{Messages, Threads};
 
 /// Most bytes of the messages of a page. One of long messages ends early.
@@ -29,7 +28,7 @@ pub struct PageMessages {
 }
 
 /// Some messages.
-#[data(version = 2, release = 4, previous = StoredMessagesV1)]
+#[data(version = 2)]
 pub struct StoredMessages {
     /// At most as many as wanted.
     pub messages: Vec<FoundMessage>,

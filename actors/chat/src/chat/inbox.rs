@@ -3,7 +3,6 @@
 use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::page::page;
-use base::released::RELEASE_5;
 use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Id, Never, Operating, Stop, Stream, Table, data};
@@ -238,7 +237,7 @@ impl ChatInbox {
         conversation: ConversationId,
         cx: &Cx<'_>,
     ) -> Result<Option<ConversationId>, InboxFullError> {
-        let has_room = cx.release() >= RELEASE_5 || (self.listed as usize) < UNINDEXED_MAX;
+        let has_room = cx.release().is_finalized() || (self.listed as usize) < UNINDEXED_MAX;
         if has_room || cx.get::<Listed>(&conversation).is_some() {
             return Ok(None);
         }

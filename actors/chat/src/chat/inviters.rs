@@ -1,6 +1,6 @@
 //! Invitations across a block: who may have made an invitation, and the check when it is listed, read or accepted.
 //!
-//! Release 2 stored no inviter, and told chat of no block. Its invitations count as made by each member of that time.
+//! Older data lacks inviters and blocks. Such invitations count as made by each member of that time.
 
 use std::collections::BTreeSet;
 
@@ -58,7 +58,6 @@ pub(super) fn invited_across_block(
         return Ok(BTreeSet::new());
     }
     let caller = BlockerId(UserId(cx.account()?));
-    // During an upgrade, a node of release 2 does not answer.
     let answers = cx.ask_reachable(conversations.iter().map(|it| (*it, FindInviters {})))?;
     let answered = conversations.iter().zip(answers);
     let (invitations, questions): (Vec<_>, Vec<_>) = answered

@@ -2,7 +2,6 @@
 
 use base::accounts::api::UserId;
 use base::page::page;
-use base::released::RELEASE_5;
 use entity::{Answer, Handle, Id, Never, Time};
 
 use crate::chat::access::{Access, caller};
@@ -29,7 +28,7 @@ impl Handle<Invite> for Conversation {
         self.require(Access::Read, cx)?;
         match role_of(user, cx) {
             Some(ChatRole::Banned) => return Err(ConversationError::Banned),
-            // An invitation from before release 3 gets its inviter, so that no block of another member ends it.
+            // An older invitation without an inviter gets one, so that no block of another member ends it.
             Some(ChatRole::Invited) if cx.get::<Inviters>(&user).is_none() => {}
             Some(_) => return Ok(()),
             None => self.check_room()?,
@@ -225,7 +224,7 @@ impl Conversation {
         self.members -= 1;
         count_if_suspended(user, -1, cx);
         cx.remove::<Members>(&user);
-        if self.kind != ConversationKind::Direct && self.exists() && cx.release() >= RELEASE_5 {
+        if self.kind != ConversationKind::Direct && self.exists() && cx.release().is_finalized() {
             cx.put::<FormerMembers>(&user, &self.last);
         }
         if self.is_large {

@@ -1,8 +1,7 @@
 //! Messages of a conversation: send, edit, delete, react.
 
 use base::accounts::api::UserId;
-use base::custom::{CUSTOM_SINCE, Custom};
-use base::released::RELEASE_5;
+use base::custom::Custom;
 use base::text::is_blank;
 use base::version::{field, is_outdated};
 use entity::route::present;
@@ -18,7 +17,7 @@ use crate::chat::api::{
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::file_uses;
 use crate::chat::notices::follow_edit;
-use crate::chat::released::ChangeMessageV1;
+use crate::chat::old_layouts::ChangeMessageV1;
 use crate::chat::reminders::withdraw_notifications;
 use crate::chat::suspension::is_suspended;
 use crate::chat::tables::{ClientIds, Emojis, Messages, Reactions, TakenDown, Threads, Uncounted};
@@ -75,7 +74,6 @@ impl Conversation {
         cx: &mut Cx<'_>,
     ) -> Result<SentMessage, MessageError> {
         append.check()?;
-        check_release(custom.as_ref(), cx)?;
         let Append { client_id, body, mentions, files, reply_to, thread } = append;
         let name = (caller(cx)?, client_id.clone());
         if let Some(seq) = cx.get::<ClientIds>(&name) {
@@ -91,7 +89,7 @@ impl Conversation {
         let (conversation, seq, sent_at) = (cx.key(), Seq(self.last.0 + 1), cx.now());
         // An answer in a thread says nothing of the messages outside of it.
         let stays_behind =
-            thread.is_some() && cx.release() >= RELEASE_5 && self.counts(&member, cx).unread > 0;
+            thread.is_some() && cx.release().is_finalized() && self.counts(&member, cx).unread > 0;
         (self.last, self.last_at) = (seq, sent_at);
         let blank = ChatMessage { seq, author: Some(author), sent_at, ..ChatMessage::default() };
         let mut message =
@@ -146,7 +144,6 @@ impl Handle<ChangeMessage> for Conversation {
         }
         let body = body.unwrap_or_else(|| before.body.clone());
         let custom = custom.unwrap_or_else(|| before.custom.clone());
-        check_release(custom.as_ref(), cx)?;
         check_size(&body)?;
         if is_blank(&body) && before.files.is_empty() {
             return Err(MessageError::Blank);
@@ -338,13 +335,6 @@ impl AddReaction {
 pub(super) fn publish_written(author: UserId, message: ChatMessage, cx: &mut Cx<'_>) {
     let ChatMessage { seq, body, custom, .. } = message;
     cx.publish(&MessageWritten { conversation: cx.key(), seq, author, body, custom });
-}
-
-fn check_release(custom: Option<&Custom>, cx: &Cx<'_>) -> Result<(), MessageError> {
-    if custom.is_some() && cx.release() < CUSTOM_SINCE {
-        return Err(MessageError::NotFinalized);
-    }
-    Ok(())
 }
 
 pub(super) fn check_size(body: &str) -> Result<(), MessageError> {

@@ -6,7 +6,7 @@
 //! - `conversation`: state of one conversation, in its `tables`
 //! - `access`: who may see and change what
 //! - `members`, `pending`, `inviters`, `messages`, `history`, `unread`, `pins`, `take_down`, `suspension`, `recount`, `closing`: its handlers
-//! - `details`: its topic, picture and custom fields; `deletion`: its end; `released`: layouts of earlier releases
+//! - `details`: its topic, picture and custom fields; `deletion`: its end; `old_layouts`: stored layouts of earlier releases
 //! - `inspection`: review of its name by the moderators of the site
 //! - `fan_out`: delivery of its changes; `reminders`: notifications of absent members
 //! - `inbox`: one user's conversations, and the changes that the user's devices follow
@@ -43,6 +43,7 @@ mod members;
 mod messages;
 mod names;
 mod notices;
+mod old_layouts;
 #[cfg(feature = "simulated")]
 mod oracle;
 mod pending;
@@ -50,7 +51,6 @@ mod pins;
 pub mod read;
 mod recount;
 mod refusals;
-mod released;
 mod reminders;
 mod searchable;
 mod service;
@@ -67,9 +67,5 @@ pub mod workload;
 pub mod write;
 
 pub use inbox::Deliveries;
-pub use released::{
-    ChatMessageV1, DeliverChangeV1, DeliveredChangesV1, InspectedMessageV1, MessageWrittenV1,
-    StoredMessagesV1,
-};
 pub use service::service;
 pub use tables::{Activities, Changes};

@@ -48,7 +48,7 @@ pub(super) fn follow_edit(conversation: &Conversation, message: &ChatMessage, cx
     else {
         return;
     };
-    // Members who left before release 3 still have their notifications.
+    // Older rows still name members who have left.
     let users: BTreeSet<UserId> =
         users.into_iter().filter(|it| conversation.reader(*it, cx).is_some()).collect();
     let (mentioned, others): (Vec<UserId>, Vec<UserId>) =

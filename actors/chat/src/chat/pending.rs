@@ -5,14 +5,13 @@
 
 use base::accounts::api::{UserId, is_release_5};
 use base::outcome::partly_done;
-use base::released::call_new;
 use entity::{Answer, Handle, Never, Operating, Problem, ProblemClass, Refusal, Stop, Table, data};
 use social::follows::api::{FindRelation, FollowerId};
 
 use crate::chat::api::{
     Append, AppendWithCustom, ChatInboxId, ChatMessage, ChatRole, ConversationError,
     ConversationId, ConversationKind, CreateConversation, CreateWithCustom, FindMessage, Invite,
-    ListDepartures, MessageError, NoMemberError, NoteFollowedSender, NoteSender, SentMessage,
+    MessageError, NoMemberError, NoteFollowedSender, NoteSender, SentMessage,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::members::role_of;
@@ -240,17 +239,12 @@ impl Outreach {
         }
         let sent = match &self {
             Self::Create(it) => cx.call(&conversation, it)?.map(|()| None)?,
-            Self::CreateWithCustom(it) => {
-                call_new(&conversation, it, ConversationError::NotFinalized, cx).map(|()| None)?
-            }
+            Self::CreateWithCustom(it) => cx.call(&conversation, it)?.map(|()| None)?,
             Self::Invite(it) => cx.call(&conversation, it)?.map(|()| None)?,
             Self::Append(it) => Some(cx.call(&conversation, it)??),
-            Self::AppendWithCustom(it) => {
-                Some(call_new(&conversation, it, MessageError::NotFinalized, cx)?)
-            }
+            Self::AppendWithCustom(it) => Some(cx.call(&conversation, it)??),
         };
-        // During an upgrade, a node of release 2 answers neither this query nor the command. It makes no requests either.
-        if has_followers && cx.ask_reachable([(conversation, ListDepartures {})])?[0].is_some() {
+        if has_followers {
             // A caller who has left meanwhile stays a stranger; the invitation or message stands.
             let (Ok(()) | Err(NoMemberError::Unknown)) = cx.call(&conversation, &admit)?;
         }

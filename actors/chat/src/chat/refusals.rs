@@ -23,6 +23,7 @@ refusals! {
         Banned => 403 "conversation_banned" "The user is banned from this conversation; an admin can lift the ban.",
         Full { members: u32 } => 409 "conversation_full" "The conversation has {members} members, which is the limit.",
         Role => 409 "conversation_role" "Only another member can be given a role: `member`, `admin` or `owner`.",
+        // Only in stored replies.
         NotFinalized => 409 "cluster_not_finalized" "This works once the upgrade of the cluster is finalized; operators do that with `roost finalize`.",
         Topic => 422 "conversation_topic" "Use a topic of 1 to {TOPIC_CHARS_MAX} characters, or `null` for none.",
         Category => 422 "conversation_category" "Use a category of 1 to {NAME_CHARS_MAX} characters, or `null` for none.",
@@ -43,6 +44,7 @@ refusals! {
         FileNotReady => 409 "message_file_not_ready" "A file is not `ready`; `GET /v1/me/files` has its state.",
         Emoji => 422 "reaction_emoji" "Use one emoji as a reaction, such as 👍.",
         Reactions => 409 "message_reactions_full" "A message takes {REACTIONS_MAX} different reactions, {NEW_REACTIONS_MAX} from one member; give one that it has.",
+        // Only in stored replies.
         NotFinalized => 409 "cluster_not_finalized" "This works once the upgrade of the cluster is finalized; operators do that with `roost finalize`.",
         Outdated => 412 "version_outdated" "It has changed since you read it; read it again.",
     }

@@ -1,11 +1,10 @@
 //! Service definition of chat: entities, events, routes, and channels.
 
 use base::accounts::api::{AccountClosed, AccountNameChanged, HandleChanged};
-use base::released::RELEASE_5;
 use base::version::versioned;
 use entity::Method::{Delete, Get, Patch, Post, Put};
 use entity::route::Of;
-use entity::{Route, Service};
+use entity::{Release, Route, Service};
 use social::blocks::api::{UserBlocked, UserUnblocked};
 
 use crate::chat::api::{
@@ -65,8 +64,8 @@ pub fn service() -> Service {
         .on(missed)
         .on(invited)
         .on(standing_changed)
-        .on_since(RELEASE_5, |it: &AccountNameChanged| renamed(it.user))
-        .on_since(RELEASE_5, |it: &HandleChanged| renamed(it.user))
+        .on_since(Release::NEWEST, |it: &AccountNameChanged| renamed(it.user))
+        .on_since(Release::NEWEST, |it: &HandleChanged| renamed(it.user))
         .on(|it: &AccountClosed| vec![(ChatInboxId(it.user), EraseInbox { is_last: false })])
         .on(|it: &UserBlocked| {
             NoteChatBlock { blocker: it.actor, blocked: it.user, is_active: true }.for_both()

@@ -35,7 +35,7 @@ pub struct NewConversation {
     pub custom: Option<Custom>,
 }
 
-/// Creates a group or a channel without custom fields, at a leader of any release.
+/// Creates a group or a channel without custom fields.
 #[data]
 pub struct CreateConversation {
     /// `group` or `channel`; a group when not given.

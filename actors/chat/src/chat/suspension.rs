@@ -4,7 +4,7 @@
 //! Commands that work page by page read the present standing, so a suspension may end at any point.
 
 use base::accounts::api::{Standing, StandingChanged, UserId};
-use entity::{Handle, Id, Never, Release, data};
+use entity::{Handle, Id, Never, data};
 
 use crate::chat::access::Access;
 use crate::chat::api::{ChatInboxId, ChatRole, ConversationId, ConversationKind, Seq};
@@ -23,13 +23,10 @@ const TOLD_MAX: usize = 200;
 /// Most admins, members or suspended users among whom an heir or an owner is sought.
 const CANDIDATES_MAX: usize = 1_000;
 
-/// The first release whose conversations can undo a suspension.
-const REVERSIBLE_SINCE: Release = Release(4);
-
 /// As the `from` of a [`NoteChatSuspension`], it begins a suspension.
 const BEGIN: ConversationId = ConversationId(Id::MIN);
 
-/// As that `from`, it ends one. A leader of release 3 does nothing then, whereas a new command would be a dead letter.
+/// As that `from`, it ends one.
 const END: ConversationId = ConversationId(Id::MAX);
 
 /// Tells all conversations of a user that a suspension begins or ends, page by page.
@@ -83,8 +80,7 @@ pub(super) struct Suspension {
 impl Handle<NoteChatSuspension> for ChatInbox {
     fn handle(&mut self, note: NoteChatSuspension, cx: &mut inbox::Cx<'_>) -> Result<(), Never> {
         let (user, mut from) = (cx.key().0, note.from);
-        let is_reversible = cx.release() >= REVERSIBLE_SINCE;
-        if from == BEGIN && is_reversible {
+        if from == BEGIN {
             cx.put::<Suspended>(&(), &());
         } else if from == END && cx.get::<Suspended>(&()).is_some() {
             cx.remove::<Suspended>(&());
@@ -94,13 +90,8 @@ impl Handle<NoteChatSuspension> for ChatInbox {
         let mut known = cx.scan::<Known>(&from, TOLD_MAX + 1).into_iter().map(|it| it.0);
         let is_suspended = cx.get::<Suspended>(&()).is_some();
         for conversation in known.by_ref().take(TOLD_MAX) {
-            if is_reversible {
-                let step =
-                    if is_suspended { StandingStep::Suspend } else { StandingStep::Reinstate };
-                cx.send(&conversation, &FollowStanding { user, step });
-            } else {
-                cx.send(&conversation, &WithdrawOffers { user });
-            }
+            let step = if is_suspended { StandingStep::Suspend } else { StandingStep::Reinstate };
+            cx.send(&conversation, &FollowStanding { user, step });
         }
         if let Some(from) = known.next() {
             cx.wake_at(cx.now(), &NoteChatSuspension { from });

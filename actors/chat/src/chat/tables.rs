@@ -7,7 +7,7 @@ use crate::chat::api::{
     CHANGES_MAX, ChatActivity, ChatMessage, ChatRole, ConversationDetails, DEPARTURES_MAX,
     DeliverChange, Seq,
 };
-use crate::chat::released::MemberV1;
+use crate::chat::old_layouts::MemberV1;
 use crate::chat::suspension::Suspension;
 
 /// A member of a conversation.
@@ -168,7 +168,7 @@ impl Table for TakenDown {
     type Row = ChatMessage;
 }
 
-/// Who invited each invited user. Invitations from before release 3 have no row.
+/// Who invited each invited user. Older invitations have no row.
 pub(super) enum Inviters {}
 
 impl Table for Inviters {
@@ -208,7 +208,7 @@ impl Stream for Departures {
     type Item = UserId;
 }
 
-/// One row if the conversation has been given details, or is a direct one since release 4.
+/// One row if the conversation has been given details, or is a direct one. Older direct ones lack it.
 pub(super) enum Details {}
 
 impl Table for Details {

@@ -9,7 +9,6 @@ use entity::{Answer, Handle, data};
 use crate::chat::api::{ChatChange, ChatMessage, MessageError, Seq};
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::messages::{publish_written, stored, undeleted};
-use crate::chat::released::InspectedMessageV1;
 use crate::chat::tables::TakenDown;
 use crate::chat::unread::count_mentions;
 
@@ -35,7 +34,7 @@ pub struct InspectMessage {
 }
 
 /// A message as a moderator sees it.
-#[data(version = 2, release = 4, previous = InspectedMessageV1)]
+#[data(version = 2)]
 pub struct InspectedMessage {
     /// Who wrote it.
     pub author: UserId,

@@ -7,7 +7,7 @@ use entity::{Id, Key, Time, data};
 use files::media::api::{FileId, Picture};
 use social::posts::api::Mention;
 
-use crate::chat::released::ChatMessageV1;
+use crate::chat::old_layouts::ChatMessageV1;
 
 /// Names a conversation.
 #[data]
@@ -106,7 +106,7 @@ pub enum Roster {
 }
 
 /// A message as it is stored.
-#[data(version = 2, release = 4, previous = ChatMessageV1)]
+#[data(version = 2, previous = ChatMessageV1)]
 #[derive(Default)]
 pub struct ChatMessage {
     /// Its place.

@@ -7,7 +7,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
-use base::released::RELEASE_5;
 use entity::{Handle, Never, Table, Time, data};
 
 use crate::chat::api::{
@@ -53,7 +52,7 @@ pub(super) struct WaitingEntry {
     since: Time,
 }
 
-/// Invitations and requests among the listed conversations. Invitations from before release 3 are not among them.
+/// Invitations and requests among the listed conversations. Older invitations have no row.
 pub(super) enum Waiting {}
 
 impl Table for Waiting {
@@ -102,7 +101,7 @@ impl Handle<NoteChatBlock> for ChatInbox {
     fn handle(&mut self, note: NoteChatBlock, cx: &mut Cx<'_>) -> Result<(), Never> {
         let (user, pair) = (cx.key().0, (note.blocker, note.blocked));
         let other = if note.blocker == user { note.blocked } else { note.blocker };
-        // Also when a block ends: it may have begun before release 3.
+        // Also when a block ends: older blocks have no row.
         cx.send_many(self.without_sender(cx), &EndInvitationFrom { user, inviter: other });
         if !note.is_active {
             cx.remove::<Blocks>(&pair);
@@ -131,7 +130,7 @@ impl ChatInbox {
 
     fn keep(&mut self, conversation: ConversationId, entry: WaitingEntry, cx: &mut Cx<'_>) {
         cx.put::<Waiting>(&conversation, &entry);
-        let is_limited = |it: ConversationId| !it.is_direct() || cx.release() < RELEASE_5;
+        let is_limited = |it: ConversationId| !it.is_direct() || !cx.release().is_finalized();
         if !is_limited(conversation) {
             return;
         }
@@ -144,7 +143,7 @@ impl ChatInbox {
         }
     }
 
-    /// The invitations from before release 3.
+    /// The older invitations, whose sender is not stored.
     fn without_sender(&self, cx: &Cx<'_>) -> Vec<ConversationId> {
         let invited: Vec<_> = if self.is_indexed() {
             let is_invited = |it: &_| cx.get::<Listed>(it) == Some(ChatRole::Invited);

@@ -3,7 +3,6 @@
 use base::accounts::api::{Profile, ProfileError, UserId};
 use base::custom::Custom;
 use base::outcome::{PARTLY_DONE, partly_done};
-use base::released::call_new;
 use base::version::check_supported;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::route::present;
@@ -152,7 +151,7 @@ impl Operation for UpdateMessage {
         check_write(WriteKind::MessageEdit, self, cx)?;
         let mentions = mentioned_in(conversation, text, cx)?;
         let change = ChangeMessage { seq, body, mentions, custom, if_match };
-        call_new(&conversation, &change, MessageError::NotFinalized, cx)?;
+        cx.call(&conversation, &change)??;
         GetMessage { conversation, seq }.run(cx).map_err(partly_done)
     }
 }

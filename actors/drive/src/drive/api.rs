@@ -29,6 +29,7 @@ pub use crate::drive::listing::{
     DriveEntries, EntryPage, ListDriveEntries, PageEntries, ReadDriveEntry,
 };
 pub use crate::drive::locks::{ExpireLocks, Lock, LockPath, RefreshLock, Unlock};
+use crate::drive::old_layouts::DriveEntryV1;
 pub use crate::drive::path::{
     DEPTH_MAX, DrivePath, NAME_CHARS_MAX, NoDrivePath, PATH_BYTES_MAX, fold,
 };
@@ -37,11 +38,6 @@ pub use crate::drive::ranges::{
     ContentBlock, ContentBlocks, ListContentBlocks, LocateContent, Located, Piece,
 };
 pub use crate::drive::refusals::DriveError;
-pub use crate::drive::released::{
-    CommitDriveFilesV1, CommittedV1, CreateDriveFolderV1, DriveChangesV1, DriveEntriesV1,
-    DriveEntryV1, EntryPageV1, InspectedV1, MoveDriveEntryV1, PutFileV1, SharedFolderV1, TouchV1,
-    call_drive,
-};
 pub use crate::drive::revisions::{
     DriveRevisions, FindRevision, ListDriveRevisions, RestoreDriveRevision, ThinRevisions,
 };
@@ -213,7 +209,7 @@ pub const LOCK_TTL_MAX: Duration = Duration::from_hours(1);
 pub const PROPERTIES_BYTES_MAX: usize = 4_096;
 
 /// A file or folder.
-#[data(version = 2, release = 4, previous = DriveEntryV1)]
+#[data(version = 2, previous = DriveEntryV1)]
 pub struct DriveEntry {
     /// Which one.
     pub entry: EntryId,

@@ -9,7 +9,6 @@ use crate::drive::access::Scope;
 use crate::drive::api::{COMMITTED_MAX, DriveError, EntryId, RevisionId, Role, ShareKey};
 use crate::drive::blocks::check_batch;
 use crate::drive::locks::Reach;
-use crate::drive::released::{check_mode, is_finalized};
 use crate::drive::revisions::put_current;
 use crate::drive::state::{Cx, Drive};
 use crate::drive::tree::{Node, locate};
@@ -55,9 +54,6 @@ impl Handle<SetDriveAttributes> for Drive {
     fn handle(&mut self, set: SetDriveAttributes, cx: &mut Cx<'_>) -> Result<(), DriveError> {
         check_batch(set.entries.len(), COMMITTED_MAX)?;
         let scope = Scope::open(set.share, Role::Editor, cx)?;
-        if !is_finalized(cx) {
-            return Err(DriveError::NotFinalized);
-        }
         for EntryAttributes { entry, base, mode, modified_at } in set.entries {
             let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
             let mut node = scope.find_editable(&path, cx)?;
@@ -80,7 +76,7 @@ impl Node {
         cx: &mut Cx<'_>,
     ) -> Result<(), DriveError> {
         let before = (self.entry.mode, self.entry.file);
-        self.entry.mode = check_mode(mode, cx)?.or(self.entry.mode);
+        self.entry.mode = mode.or(self.entry.mode);
         if let Some(at) = modified_at {
             self.entry.file.as_mut().ok_or(DriveError::NotFile)?.modified_at = at;
         }

@@ -14,7 +14,7 @@ use crate::drive::api::{
     Role, ShareKey, fold,
 };
 use crate::drive::listing::{PAGE_PATH_BYTES, page_size};
-use crate::drive::released::{DriveChangesV1, TouchV1};
+use crate::drive::old_layouts::TouchV1;
 use crate::drive::state::{Cx, Drive};
 use crate::drive::tree::{Location, child, locate};
 
@@ -30,7 +30,7 @@ impl Stream for ChangeLog {
 }
 
 /// A name in a folder has changed.
-#[data(version = 2, release = 4, previous = TouchV1)]
+#[data(version = 2, previous = TouchV1)]
 pub struct Touch {
     /// The folder; all zeros for the root.
     pub folder: EntryId,
@@ -60,7 +60,7 @@ pub struct ListDriveChanges {
 }
 
 /// Some changes.
-#[data(version = 2, release = 4, previous = DriveChangesV1)]
+#[data(version = 2)]
 pub struct DriveChanges {
     /// At most as many as wanted.
     pub changes: Vec<DriveChange>,
@@ -68,7 +68,7 @@ pub struct DriveChanges {
     pub next: ChangeCursor,
     /// Whether more have happened already.
     pub has_more: bool,
-    /// Behind the last change of the drive: the moment that the entries show. None until the cluster is finalized for release 4.
+    /// Behind the last change of the drive: the moment that the entries show.
     pub latest: Option<ChangeCursor>,
 }
 

@@ -14,7 +14,6 @@ use crate::drive::api::{
 use crate::drive::blocks::check_batch;
 use crate::drive::locks::Reach;
 use crate::drive::pins::{is_replaceable, pin_before};
-use crate::drive::released::InspectedV1;
 use crate::drive::revisions::Written;
 use crate::drive::saving::{continues, reclaim_name};
 use crate::drive::state::{Cx, Drive, Entry, Renamed};
@@ -63,7 +62,7 @@ pub struct Inspect {
 }
 
 /// What is at a path.
-#[data(version = 2, release = 4, previous = InspectedV1)]
+#[data(version = 2)]
 pub struct Inspected {
     /// What the caller may do.
     pub role: Role,

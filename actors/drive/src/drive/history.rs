@@ -13,7 +13,6 @@ use crate::drive::access::Scope;
 use crate::drive::api::{
     CHANGES_MAX, ChangeLog, DriveError, EntryId, MARKS_MAX, Role, ShareKey, Touch,
 };
-use crate::drive::released::is_finalized;
 use crate::drive::state::{Cx, Drive};
 
 /// Marks in one row.
@@ -106,9 +105,7 @@ pub(super) fn record(folder: EntryId, name: String, is_tree: bool, cx: &mut Cx<'
     let (at, mark) = (cx.now(), cx.entropy() >> (u64::BITS - MARK_BITS));
     let offset = cx.append::<ChangeLog>(&Touch { folder, name, is_tree, at, mark });
     let leaving = (offset.0 + u64::from(ROW_MARKS)).checked_sub(CHANGES_MAX);
-    if let Some(before) = leaving.filter(|it| it.is_multiple_of(ROW_MARKS.into()))
-        && is_finalized(cx)
-    {
+    if let Some(before) = leaving.filter(|it| it.is_multiple_of(ROW_MARKS.into())) {
         let changes = cx.read::<ChangeLog>(Offset(before + 1), ROW_MARKS.into());
         cx.put::<Marks>(&before, &ChangeMarks(changes.iter().map(|it| it.1.mark).collect()));
         if let Some(oldest) = before.checked_sub(MARKS_MAX) {

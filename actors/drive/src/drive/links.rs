@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::{Password, PasswordError, PasswordHash, UserId};
 use entity::digest::sha256;
-use entity::sealing::{Credentials, SEALED_SINCE};
+use entity::sealing::Credentials;
 use entity::{
-    Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time,
-    Upgrade, data,
+    Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time, data,
 };
 
 use crate::drive::access::Scope;
@@ -43,9 +42,9 @@ impl Table for Links {
 }
 
 /// A link with its [`LinkSecrets`]. Its ids are texts, which do not parse while they are locked.
-#[data(secret, version = 2, release = 4, previous = LinkSecrets)]
+#[data(secret, version = 2, previous = LinkSecrets)]
 pub(super) struct StoredLink {
-    /// Its secret. None up to release 3, where that is in the key of the row.
+    /// Its secret. Older rows lack it: there it is in the key.
     link: Option<String>,
     password: Option<PasswordHash>,
     proof: String,
@@ -182,10 +181,8 @@ impl Handle<AddLink> for Drive {
             return Err(DriveError::LinksFull);
         }
 
-        let (mut key, mut row) = ((entry, add.link), StoredLink::up(add.secrets.clone()));
-        if cx.release() >= SEALED_SINCE {
-            key = Links::conceal_key(key, &mut row);
-        }
+        let mut row = StoredLink::from(add.secrets.clone());
+        let key = Links::conceal_key((entry, add.link), &mut row);
         cx.put::<Links>(&key, &row);
         mark_shared(entry, cx);
         Ok(add.secrets.show(ShareKey { link: Some(add.link), ..ShareKey::of(cx.key().0, entry) }))
@@ -278,12 +275,8 @@ impl StoredLink {
     }
 }
 
-impl Upgrade<LinkSecrets> for StoredLink {
-    fn up(LinkSecrets { password, proof, expires_at }: LinkSecrets) -> Self {
+impl From<LinkSecrets> for StoredLink {
+    fn from(LinkSecrets { password, proof, expires_at }: LinkSecrets) -> Self {
         Self { link: None, password, proof: proof.to_string(), expires_at }
-    }
-
-    fn down(&self) -> LinkSecrets {
-        self.clone().secrets().expect("earlier releases seal nothing")
     }
 }

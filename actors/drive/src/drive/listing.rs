@@ -7,7 +7,6 @@ use crate::drive::access::Scope;
 use crate::drive::api::{
     ChangeCursor, DriveEntry, DriveError, DrivePath, EntryId, FindEntry, LISTED_MAX, Role, ShareKey,
 };
-use crate::drive::released::{DriveEntriesV1, EntryPageV1};
 use crate::drive::state::{Cx, Drive, Entries};
 use crate::drive::tree::{Node, child, children};
 
@@ -46,7 +45,7 @@ pub struct ListDriveEntries {
 }
 
 /// A page of a folder.
-#[data(version = 2, release = 4, previous = DriveEntriesV1)]
+#[data(version = 2)]
 pub struct DriveEntries {
     /// At most as many as wanted.
     pub entries: Vec<DriveEntry>,
@@ -69,7 +68,7 @@ pub struct PageEntries {
 }
 
 /// Some entries.
-#[data(version = 2, release = 4, previous = EntryPageV1)]
+#[data(version = 2)]
 pub struct EntryPage {
     /// At most as many as wanted.
     pub entries: Vec<DriveEntry>,

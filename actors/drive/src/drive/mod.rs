@@ -10,7 +10,7 @@
 //! - `guarded`, `locks`, `saving`: conditional changes, properties, locks and saves by renaming, for `WebDAV`
 //! - `closing`: removal of everything when the account is deleted
 //! - [`reconcile`]: what a device has to do to agree with the drive
-//! - [`service`]: service definition; `released`: layouts of release 3
+//! - [`service`]: service definition; `old_layouts`: stored layouts of earlier releases
 //! - `workload`: simulation of devices that edit offline
 
 mod access;
@@ -25,12 +25,12 @@ mod history;
 mod links;
 mod listing;
 mod locks;
+mod old_layouts;
 mod path;
 mod pins;
 mod ranges;
 pub mod reconcile;
 mod refusals;
-mod released;
 pub mod revisions;
 mod saving;
 mod searchable;

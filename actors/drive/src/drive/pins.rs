@@ -4,7 +4,6 @@
 //! apart, so the owner is asked, for each link and member.
 
 use base::accounts::api::UserId;
-use base::released::RELEASE_5;
 use entity::{Answer, Handle, Id, Operating, Operation, ProblemClass, Refusal, Stop, Table, data};
 use social::notifications::api::{InboxId, Notice, Notify};
 
@@ -122,7 +121,7 @@ impl Handle<PinDriveFiles> for Drive {
             let node = scope.find_editable(&path, cx)?;
             self.check_locks(&scope, &path, Reach::Content, &[], cx)?;
             node.entry.file.ok_or(DriveError::NotFile)?;
-            if cx.release() < RELEASE_5 {
+            if !cx.release().is_finalized() {
                 return Err(DriveError::NotFinalized);
             }
             cx.put::<Replaced>(&entry, &());
@@ -186,7 +185,7 @@ impl Drive {
 
 /// Whether another file may become the next revision of this one. Pins begin with release 5.
 pub(super) fn is_replaceable(node: &Node, cx: &Cx<'_>) -> bool {
-    !node.entry.is_shared || cx.release() >= RELEASE_5
+    !node.entry.is_shared || cx.release().is_finalized()
 }
 
 /// Pins the links and members of a file that is about to get the content of another one.

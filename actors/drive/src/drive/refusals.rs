@@ -37,6 +37,6 @@ refusals! {
         Expiry => 422 "drive_link_expiry" "The link would have expired already; give a time in the future.",
         LockUnknown => 409 "drive_lock_unknown" "The path has no lock with this token.",
         Full => 507 "drive_webdav_full" "A drive has at most {LOCKS_MAX} locks, {MEMBER_LOCKS_MAX} of them of members, and an entry {PROPERTIES_BYTES_MAX} bytes of properties.",
-        NotFinalized => 409 "cluster_not_finalized" "Modes, attributes, pins and the condition `folder` work once the upgrade of the cluster is finalized with `roost finalize`.",
+        NotFinalized => 409 "cluster_not_finalized" "Pins work once the upgrade of the cluster is finalized with `roost finalize`.",
     }
 }

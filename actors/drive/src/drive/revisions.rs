@@ -12,7 +12,6 @@ use crate::drive::api::{
 use crate::drive::blocks::refer;
 use crate::drive::locks::Reach;
 use crate::drive::pins::pin_if_announced;
-use crate::drive::released::check_mode;
 use crate::drive::state::{Cx, Drive, Entry};
 use crate::drive::tree::{Node, child, locate, rows_of};
 
@@ -141,7 +140,7 @@ impl Drive {
             return Ok(node);
         }
         pin_if_announced(&node, cx)?;
-        node.entry.mode = check_mode(written.mode, cx)?.or(node.entry.mode);
+        node.entry.mode = written.mode.or(node.entry.mode);
         Ok(self.promote(node, revise(scope, written, cx)?, cx))
     }
 
@@ -190,7 +189,7 @@ pub(super) fn create_file(
     mode: Option<FileMode>,
     cx: &mut Cx<'_>,
 ) -> Result<Node, DriveError> {
-    let entry = Entry { file: Some(file), mode: check_mode(mode, cx)?, ..Entry::default() };
+    let entry = Entry { file: Some(file), mode, ..Entry::default() };
     let node = Node::create(folder, name, entry, cx)?;
     put_current(node.id, file, cx);
     Ok(node)

@@ -8,7 +8,6 @@ use entity::{Answer, Gather, Handle, Never, Table, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX, Role, ShareKey};
-use crate::drive::released::{DriveEntryV1, is_finalized};
 use crate::drive::sharing::{Members, Shares};
 use crate::drive::state::{Cx, Drive, Entry};
 use crate::drive::trash::STEP_ENTRIES;
@@ -33,7 +32,7 @@ pub struct FindEntry {
 }
 
 /// An entry as the caller reaches it.
-#[data(version = 2, release = 4, previous = DriveEntryV1)]
+#[data(version = 2)]
 pub struct FoundEntry {
     /// The entry.
     pub entry: DriveEntry,
@@ -55,7 +54,7 @@ pub struct ShareIds {
     pub needs_labels: bool,
 }
 
-/// Has all that is shared with the owner of this drive labelled: release 3 wrote no labels.
+/// Has all that is shared with the owner of this drive labelled: older entries lack labels.
 #[data]
 pub struct LabelShares {}
 
@@ -104,8 +103,7 @@ impl Answer<FindEntry> for Drive {
 impl Answer<ReadableShares> for Drive {
     fn answer(&self, _: ReadableShares, cx: &Cx<'_>) -> Result<ShareIds, Never> {
         let shares: Vec<_> = cx.scan_all::<Shares>(LISTED_MAX).iter().map(|it| it.0).collect();
-        let needs_labels =
-            !shares.is_empty() && is_finalized(cx) && cx.get::<Labelled>(&()).is_none();
+        let needs_labels = !shares.is_empty() && cx.get::<Labelled>(&()).is_none();
         Ok(ShareIds { shares, needs_labels })
     }
 }
@@ -155,7 +153,7 @@ impl Node {
     /// Renews its labels now, and those below it soon.
     pub(super) fn relabel(&mut self, cx: &mut Cx<'_>) {
         let shares = self.labels(cx);
-        if shares != self.entry.shares && is_finalized(cx) {
+        if shares != self.entry.shares {
             self.entry.shares = shares;
             self.save(cx);
             if self.is_folder() {

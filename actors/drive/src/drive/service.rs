@@ -3,9 +3,12 @@
 //! Bytes and long polls are no routes but adapters of the gateway.
 
 use base::accounts::api::AccountClosed;
+use base::released::call_new;
 use entity::route::Of;
 use entity::search::Searchable;
-use entity::{Method, Operating, Operation, ProblemClass, Query, Refusal, Route, Service, Stop};
+use entity::{
+    Command, Method, Operating, Operation, ProblemClass, Query, Refusal, Route, Service, Stop,
+};
 use files::objects::api::BlobsHeld;
 
 use crate::drive::api::{
@@ -15,7 +18,7 @@ use crate::drive::api::{
     ListContentBlocks, ListDriveEntries, ListDriveLinks, ListDriveMembers, ListDrivePins,
     ListDriveRevisions, ListDriveTrash, MoveDriveEntry, NoteBlocks, PinDriveFiles, PurgeDriveTrash,
     ReadDriveEntry, RestoreDriveRevision, RestoreDriveTrash, SetDriveAttributes, ShareDriveFolder,
-    UnshareDriveFolder, call_drive, open_drive,
+    UnshareDriveFolder, open_drive,
 };
 use crate::drive::changes::DriveChannel;
 use crate::drive::links::{CreateDriveLink, UnlockDriveLink};
@@ -89,10 +92,7 @@ impl Operation for CheckDriveHistory {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<DriveHistory, Stop> {
-        let drive = open_drive(self.share, cx)?;
-        // A leader of release 3 vouches for no cursor.
-        let answer = cx.if_supported(|cx| ask_drive(drive, self, cx))?;
-        Ok(answer.unwrap_or(DriveHistory { is_known: false }))
+        ask_drive(open_drive(self.share, cx)?, self, cx)
     }
 }
 
@@ -102,6 +102,18 @@ fn ask_drive<Q: Query<Kind = Drives>>(
     cx: &mut Operating<'_>,
 ) -> Result<Q::Reply, Stop> {
     Ok(cx.ask(&drive, query)??)
+}
+
+fn call_drive<C: Command<Kind = Drives>>(
+    drive: DriveId,
+    command: &C,
+    cx: &mut Operating<'_>,
+) -> Result<C::Reply, Stop> {
+    Ok(cx.call(&drive, command)??)
+}
+
+fn pin_files(drive: DriveId, pin: &PinDriveFiles, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    call_new(&drive, pin, DriveError::NotFinalized, cx)
 }
 
 /// Makes operations of commands and queries with a field `share`: each goes to the drive that the access rule opens.
@@ -128,7 +140,7 @@ through_share! {
     call_drive CreateDriveFolder -> DriveEntry,
     call_drive DeleteDriveEntry -> (),
     call_drive MoveDriveEntry -> DriveEntry,
-    call_drive PinDriveFiles -> (),
+    pin_files PinDriveFiles -> (),
     call_drive RestoreDriveRevision -> DriveEntry,
     call_drive SetDriveAttributes -> (),
 }

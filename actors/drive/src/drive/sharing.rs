@@ -14,7 +14,6 @@ use crate::drive::api::{
     ChangeLog, DriveError, DriveId, DrivePath, EntryId, LINKS_MAX, MEMBERS_MAX, Role, ShareKey,
 };
 use crate::drive::links::Links;
-use crate::drive::released::{SharedFolderV1, is_finalized};
 use crate::drive::state::{Cx, Drive};
 use crate::drive::tree::{Node, rows_of};
 
@@ -147,7 +146,7 @@ pub struct ReadShare {
 }
 
 /// A folder or file that another account shares with the caller.
-#[data(version = 2, release = 4, previous = SharedFolderV1)]
+#[data(version = 2)]
 pub struct SharedFolder {
     /// What requests for it carry.
     pub share: ShareKey,
@@ -233,9 +232,6 @@ impl Handle<ShareDriveFolder> for Drive {
     fn handle(&mut self, share: ShareDriveFolder, cx: &mut Cx<'_>) -> Result<(), DriveError> {
         let (ShareDriveFolder { path, user, role }, owner) = (share, cx.key().0);
         let node = Scope::open(None, Role::Owner, cx)?.find_below(&path, cx)?;
-        if !node.is_folder() && !is_finalized(cx) {
-            return Err(DriveError::NotFolder);
-        }
         let before = cx.get::<Members>(&(node.id, user.0));
         let is_full =
             before.is_none() && rows_of::<Members>(node.id, MEMBERS_MAX, cx).len() == MEMBERS_MAX;

@@ -9,8 +9,8 @@ use crate::drive::guarded::Properties;
 use crate::drive::history::Marks;
 use crate::drive::links::Links;
 use crate::drive::locks::Locks;
+use crate::drive::old_layouts::EntryV1;
 use crate::drive::pins::{Pins, Replaced};
-use crate::drive::released::EntryV1;
 use crate::drive::revisions::Revisions;
 use crate::drive::searchable::Labelled;
 use crate::drive::sharing::{Members, Shares};
@@ -68,7 +68,7 @@ impl Table for Entries {
 }
 
 /// A file or folder.
-#[data(version = 2, release = 4, previous = EntryV1)]
+#[data(version = 2, previous = EntryV1)]
 #[derive(Default)]
 pub(super) struct Entry {
     /// None for the root, and for an item of the trash.

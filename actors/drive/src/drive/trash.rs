@@ -16,7 +16,6 @@ use crate::drive::blocks::STEP_BYTES;
 use crate::drive::changes::Touch;
 use crate::drive::guarded::Properties;
 use crate::drive::locks::Reach;
-use crate::drive::released::is_finalized;
 use crate::drive::revisions::Revisions;
 use crate::drive::sharing::unshare;
 use crate::drive::state::{Cx, Drive, Entries, Names, ROOT};
@@ -192,7 +191,7 @@ impl Handle<RestoreDriveTrash> for Drive {
             cx.get::<Trash>(&it.item).ok_or(DriveError::TrashUnknown)?;
         let mut node = Node::get(entry, cx).expect("the trash keeps its entries");
         let own = own_folder(&node, &path, cx);
-        if own.as_ref().is_none_or(|it| it.placed > node.entry.placed) && is_finalized(cx) {
+        if own.as_ref().is_none_or(|it| it.placed > node.entry.placed) {
             // The mode of a folder on its old path may have been all that kept it private.
             let usual = if node.is_folder() { 0o700 } else { 0o600 };
             node.entry.mode =

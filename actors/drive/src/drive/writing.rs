@@ -9,7 +9,7 @@ use crate::drive::api::{
 };
 use crate::drive::blocks::check_batch;
 use crate::drive::locks::Reach;
-use crate::drive::released::{
+use crate::drive::old_layouts::{
     CommitDriveFilesV1, CommittedV1, CreateDriveFolderV1, MoveDriveEntryV1, PutFileV1,
 };
 use crate::drive::revisions::Written;
@@ -38,18 +38,18 @@ pub struct NewFile {
 }
 
 /// Writes files of one's own drive whose blocks and lists have been sent: all of them or none. A repeat changes nothing.
-#[data(version = 2, release = 4, previous = CommitDriveFilesV1)]
+#[data(version = 2, previous = CommitDriveFilesV1)]
 pub struct CommitDriveFiles {
     /// At most 100.
     pub files: Vec<NewFile>,
 }
 
 /// Files that were written.
-#[data(version = 2, release = 4, previous = CommittedV1)]
+#[data(version = 2, previous = CommittedV1)]
 pub struct Committed {
     /// In the order of the request.
     pub files: Vec<CommittedFile>,
-    /// Behind this commit in the changes of the drive. None until the cluster is finalized for release 4.
+    /// Behind this commit in the changes of the drive. Older stored replies lack it.
     pub changes: Option<ChangeCursor>,
 }
 
@@ -65,7 +65,7 @@ pub struct CommittedFile {
 }
 
 /// Writes a file whose bytes the node has received itself. So a member never names content by its hash.
-#[data(version = 2, release = 4, previous = PutFileV1)]
+#[data(version = 2, previous = PutFileV1)]
 pub struct PutFile {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
@@ -74,7 +74,7 @@ pub struct PutFile {
 }
 
 /// Creates a folder, with those above it. One that is there stays as it is.
-#[data(version = 2, release = 4, previous = CreateDriveFolderV1)]
+#[data(version = 2, previous = CreateDriveFolderV1)]
 pub struct CreateDriveFolder {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
@@ -87,7 +87,7 @@ pub struct CreateDriveFolder {
 }
 
 /// Renames or moves a file or folder, with its revisions, members and links. Missing folders are created.
-#[data(version = 2, release = 4, previous = MoveDriveEntryV1)]
+#[data(version = 2, previous = MoveDriveEntryV1)]
 pub struct MoveDriveEntry {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,

@@ -3,7 +3,6 @@
 use base::accounts::api::{
     PatchProfile, ProfileError, PutProfile, PutProfileError, ReadProfile, UserId, UserProfile,
 };
-use base::released::call_new;
 use base::version::{check_supported, versioned};
 use entity::export::schemars::JsonSchema;
 use entity::{Id, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
@@ -60,7 +59,7 @@ impl Operation for AmendProfile {
         check_supported(self.0.if_match.as_deref(), cx)?;
         check_picture(user, self.0.avatar.flatten(), |it| it.avatar, cx)?;
         check_picture(user, self.0.banner.flatten(), |it| it.banner, cx)?;
-        call_new(&user, &self.0, PutProfileError::NotFinalized, cx)
+        Ok(cx.call(&user, &self.0)??)
     }
 }
 

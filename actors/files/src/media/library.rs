@@ -19,7 +19,7 @@ use crate::media::api::{
 use crate::media::retention::{
     DeletedFiles, Retentions, is_retained, keep_if_retained, listed_or_retained,
 };
-use crate::media::uses::{Uses, track};
+use crate::media::uses::{FileUses, Uses};
 
 /// Most files deleted by one command.
 const PAGE: usize = 100;
@@ -93,7 +93,7 @@ impl Handle<AddFile> for Library {
             created_at,
         };
         cx.put::<Files>(&file, &stored);
-        track(file, cx);
+        cx.put::<Uses>(&file, &FileUses::Unattached);
         self.files += 1;
         self.waiting += 1;
 

@@ -95,7 +95,7 @@ impl FromStr for Size {
 /// An object that belongs to a file.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Stored {
-    /// The file as it was uploaded. Releases up to 4 have deleted that of a picture.
+    /// The file as it was uploaded. Older pictures lack it.
     Upload,
     /// A picture in a size, as JPEG.
     Jpeg(Size),

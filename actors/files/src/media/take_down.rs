@@ -78,7 +78,7 @@ impl Answer<InspectFile> for Library {
 }
 
 impl StoredFile {
-    /// A take-down is a reason without a refusal: the released layout has no state for it.
+    /// A take-down is a reason without a refusal: the stored layout has no state for it.
     pub(super) fn is_taken_down(&self) -> bool {
         self.reason.is_some() && !self.is_refused()
     }

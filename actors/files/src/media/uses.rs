@@ -1,7 +1,7 @@
 //! Library entity: the posts and messages that show each file. The access rule for files asks these for their readers.
 
 use base::accounts::api::UserId;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Release, Table, data};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::media::api::{FileId, FindFileError, LibraryId};
 use crate::media::library::{Cx, Files, Library};
@@ -9,10 +9,7 @@ use crate::media::library::{Cx, Files, Library};
 /// Most uses of one file that are kept; the oldest are forgotten. Bounds the questions of one download.
 pub const USES_MAX: usize = 500;
 
-/// The first release in which all nodes report uses.
-const TRACKED_SINCE: Release = Release(3);
-
-/// The uses of files. A file without a row was uploaded before `TRACKED_SINCE`, and no use of it was found.
+/// The uses of files. A file without a row is older than this table, and no use of it was found.
 pub enum Uses {}
 
 impl Table for Uses {
@@ -108,7 +105,7 @@ pub fn attach_files<E: Entity>(
     by: FileUse,
     cx: &mut Context<'_, E>,
 ) {
-    if !files.is_empty() && is_tracking(cx.release()) {
+    if !files.is_empty() {
         cx.send(&LibraryId(owner), &AttachFiles { files, by });
     }
 }
@@ -120,20 +117,9 @@ pub fn detach_files<E: Entity>(
     by: FileUse,
     cx: &mut Context<'_, E>,
 ) {
-    if !files.is_empty() && is_tracking(cx.release()) {
+    if !files.is_empty() {
         cx.send(&LibraryId(owner), &DetachFiles { files, by });
     }
-}
-
-/// Begins to record the uses of a new file, unless an older node could attach it without a report.
-pub(super) fn track(file: FileId, cx: &mut Cx<'_>) {
-    if is_tracking(cx.release()) {
-        cx.put::<Uses>(&file, &FileUses::Unattached);
-    }
-}
-
-fn is_tracking(release: Release) -> bool {
-    release >= TRACKED_SINCE
 }
 
 /// Changes the uses of those `files` that still exist.

@@ -12,7 +12,7 @@ pub use crate::objects::blob_store::{
     StoreView,
 };
 pub use crate::objects::bucket::{
-    BucketList, BucketRules, BucketView, ConfigureBucket, CorsRule, CreateBucket, DeleteBucket,
+    BucketList, BucketRules, BucketView, CorsRule, CreateBucket, DeleteBucket,
     DeleteBucketWithUploads, ExpiryRule, ListBuckets, ReadBucket, Versioning, is_service_bucket,
 };
 pub use crate::objects::closing::{CloseStorage, RetainObjects};
@@ -61,7 +61,7 @@ contract! {
             1: CreateBucket -> () | CreateBucketError,
             #[frees_space]
             2: DeleteBucket -> () | DeleteBucketError,
-            3: ConfigureBucket -> () | BucketError,
+            // 3 is retired.
             4: PutObject -> ObjectPut | StoreError,
             5: CopyObject -> ObjectPut | CopyObjectError,
             #[frees_space]
@@ -115,7 +115,7 @@ contract! {
             2: ReadBucket -> BucketView | BucketError,
             3: FindObject -> FoundObject | ReadObjectError,
             4: ListObjects -> ObjectList | BucketError,
-            5: ListVersions -> VersionList | BucketError,
+            // 5 is retired.
             6: ListUploads -> UploadList | BucketError,
             7: FindUpload -> UploadView | PartError,
             8: ListParts -> PartList | PartError,

@@ -26,15 +26,6 @@ pub struct DeleteBucket {
 #[data]
 pub struct DeleteBucketWithUploads(pub DeleteBucket);
 
-/// Replaces the rules of a bucket. Nodes of release 2 send it; later ones [`crate::objects::api::SetOption`].
-#[data]
-pub struct ConfigureBucket {
-    /// Its name, at most 63 characters.
-    pub bucket: String,
-    /// The new ones.
-    pub rules: BucketRules,
-}
-
 /// What holds for all objects of a bucket.
 #[data]
 #[derive(Default)]

@@ -3,11 +3,10 @@
 use entity::{Answer, Handle, Never};
 
 use crate::objects::api::{
-    BUCKETS_MAX, BucketError, BucketList, BucketRules, BucketView, ConfigureBucket, CreateBucket,
-    CreateBucketError, DeleteBucket, DeleteBucketError, DeleteBucketWithUploads, ListBuckets,
-    ReadBucket, UPLOADS_MAX, is_service_bucket,
+    BUCKETS_MAX, BucketError, BucketList, BucketRules, BucketView, CreateBucket, CreateBucketError,
+    DeleteBucket, DeleteBucketError, DeleteBucketWithUploads, ListBuckets, ReadBucket, UPLOADS_MAX,
+    is_service_bucket,
 };
-use crate::objects::expiry::PERIOD;
 use crate::objects::options::remove_bucket;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{Bucket, Buckets, ObjectKey, Objects, Uploads, VersionKey, Versions};
@@ -105,20 +104,6 @@ impl Handle<DeleteBucketWithUploads> for Storage {
             }
         }
         self.handle(delete, cx)
-    }
-}
-
-impl Handle<ConfigureBucket> for Storage {
-    fn handle(&mut self, configure: ConfigureBucket, cx: &mut Cx<'_>) -> Result<(), BucketError> {
-        let ConfigureBucket { bucket: name, rules } = configure;
-        let bucket = find_bucket(&name, cx).ok_or(BucketError::Unknown)?;
-
-        let has_expiry = rules.expiry.iter().any(|it| it.is_enabled);
-        cx.put::<Buckets>(&name, &Bucket { rules, ..bucket });
-        if has_expiry {
-            self.expire_at(cx.now() + PERIOD, cx);
-        }
-        Ok(())
     }
 }
 

@@ -8,7 +8,7 @@ use crate::objects::api::{
     BUCKETS_MAX, DeletedKey, Expiration, LifecycleFilter, LifecycleRule, Object, UPLOADS_MAX,
 };
 use crate::objects::buckets::find_bucket;
-use crate::objects::options::{SINCE, enabled_rules};
+use crate::objects::options::enabled_rules;
 use crate::objects::storage::{Cx, Storage, UploadMinutes};
 use crate::objects::tables::{
     Bucket, Buckets, ObjectKey, Objects, Uploads, Version, VersionKey, Versions,
@@ -154,7 +154,6 @@ impl Handle<Expire> for Storage {
         }
         match self.expire_objects(&bucket, &rules, from, cx) {
             Some(key) => cx.wake_at(cx.now(), &Expire { bucket: found, key }),
-            None if cx.release() < SINCE => cx.wake_at(cx.now(), &Expire::behind(&found)),
             None => cx.wake_at(cx.now(), &ExpireVersions { bucket: found, after: None }),
         }
         Ok(())

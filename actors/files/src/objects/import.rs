@@ -42,7 +42,7 @@ pub struct BucketImport {
     until: Time,
 }
 
-/// Takes a step in the import of a bucket. Each step can be repeated. It is sent from release 4 on.
+/// Takes a step in the import of a bucket. Each step can be repeated.
 #[data]
 pub struct ImportBucket {
     /// Names the import. The blobs that are written for it have later ids.

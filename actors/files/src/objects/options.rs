@@ -1,17 +1,14 @@
 //! Storage entity: options of a bucket, each set by itself: versioning, CORS, lifecycle, policy, tags.
 
-use entity::{Answer, Handle, Release, Table, Time, data};
+use entity::{Answer, Handle, Table, Time, data};
 
 use crate::objects::api::{
-    BucketError, BucketRules, CorsRule, ExpiryRule, SetOptionError, TextPair, Versioning,
+    BucketError, CorsRule, ExpiryRule, SetOptionError, TextPair, Versioning,
 };
 use crate::objects::buckets::find_bucket;
 use crate::objects::expiry::PERIOD;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{Bucket, Buckets};
-
-/// The first release that knows the table [`Options`], and delete markers called `null`.
-pub(super) const SINCE: Release = Release(3);
 
 /// Options that the row of a bucket has no field for, by the name of the bucket.
 pub enum Options {}
@@ -142,12 +139,11 @@ impl Handle<SetOption> for Storage {
             BucketOption::Cors(rules) => {
                 (options.cors_names, bucket.rules.cors) =
                     rules.into_iter().map(|it| (it.name, it.rule)).unzip();
-                // Release 2 took rules with names, and kept no names.
-                if options.cors_names.iter().all(Option::is_none) || cx.release() < SINCE {
+                if options.cors_names.iter().all(Option::is_none) {
                     options.cors_names.clear();
                 }
             }
-            // Rules that every release can apply are stored where every release finds them.
+            // Rules that only delete by prefix and age are stored in the row of the bucket.
             BucketOption::Lifecycle(rules) => {
                 (bucket.rules.expiry, options.lifecycle) =
                     match rules.iter().map(LifecycleRule::as_expiry).collect() {
@@ -157,9 +153,6 @@ impl Handle<SetOption> for Storage {
             }
             BucketOption::Policy(policy) => options.policy = policy,
             BucketOption::Tags(tags) => options.tags = tags,
-        }
-        if options != before && cx.release() < SINCE {
-            return Err(SetOptionError::NotFinalized);
         }
 
         cx.put::<Buckets>(&name, &bucket);
@@ -199,28 +192,6 @@ pub(super) fn remove_bucket(name: &String, cx: &mut Cx<'_>) {
     }
 }
 
-impl BucketOption {
-    /// The rules of a bucket with this option, for a leader of release 2, which knows no [`SetOption`].
-    ///
-    /// # Errors
-    ///
-    /// [`SetOptionError::NotFinalized`] if that release cannot store it.
-    pub fn in_release_2(self, mut rules: BucketRules) -> Result<BucketRules, SetOptionError> {
-        match self {
-            Self::Versioning(versioning) => rules.versioning = versioning,
-            Self::Cors(cors) => rules.cors = cors.into_iter().map(|it| it.rule).collect(),
-            Self::Lifecycle(lifecycle) => {
-                let expiry: Option<_> = lifecycle.iter().map(LifecycleRule::as_expiry).collect();
-                rules.expiry = expiry.ok_or(SetOptionError::NotFinalized)?;
-            }
-            Self::Policy(None) => {}
-            Self::Tags(tags) if tags.is_empty() => {}
-            Self::Policy(Some(_)) | Self::Tags(_) => return Err(SetOptionError::NotFinalized),
-        }
-        Ok(rules)
-    }
-}
-
 impl From<ExpiryRule> for LifecycleRule {
     fn from(rule: ExpiryRule) -> Self {
         let ExpiryRule { name, prefix, days, is_enabled } = rule;
@@ -231,7 +202,7 @@ impl From<ExpiryRule> for LifecycleRule {
 }
 
 impl LifecycleRule {
-    /// Converts it to a rule of release 2, if it only deletes by prefix and age.
+    /// Converts it to an [`ExpiryRule`], if it only deletes by prefix and age.
     fn as_expiry(&self) -> Option<ExpiryRule> {
         let Some(Expiration::Days(days)) = self.expiration else { return None };
         let (name, prefix) = (self.name.clone(), self.filter.prefix.clone());

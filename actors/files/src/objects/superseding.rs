@@ -19,7 +19,7 @@ const BUCKET: &str = ".superseded";
 /// A superseded object is kept only if the quota has room for so many more of its size.
 const SPARE_OBJECTS: u64 = 4;
 
-/// Stores an object under a key that was never used, and unlists another one of its bucket. Since release 4.
+/// Stores an object under a key that was never used, and unlists another one of its bucket.
 #[data]
 pub struct SupersedeObject {
     /// The new object. Its condition applies to the old one.

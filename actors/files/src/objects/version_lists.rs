@@ -90,20 +90,3 @@ fn listed(key: VersionKey, version: &Version, is_latest: bool) -> ListedVersion 
     };
     ListedVersion { object, version: name, is_latest, is_marker }
 }
-
-/// Nodes of release 2 ask so. They go on behind a key, so a page ends with all versions of its last one.
-impl Answer<ListVersions> for Storage {
-    fn answer(&self, list: ListVersions, view: &Cx<'_>) -> Result<VersionList, BucketError> {
-        let page = |list| self.answer(PageVersions { list, after_version: None }, view);
-        let mut found = page(list.clone())?;
-        if let Some(last) = &found.next {
-            found.versions.retain(|it| it.object.key != *last);
-            if found.versions.is_empty() {
-                found.versions = page(ListVersions { limit: PAGE_MAX, ..list })?.versions;
-                found.versions.retain(|it| it.object.key == *last);
-            }
-            found.next = found.versions.last().map(|it| it.object.key.clone());
-        }
-        Ok(found)
-    }
-}

@@ -7,7 +7,6 @@ use crate::objects::api::{
     VersionName, Versioning,
 };
 use crate::objects::buckets::find_bucket;
-use crate::objects::options::SINCE;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{Bucket, ObjectKey, Objects, Version, VersionKey, Versions};
 
@@ -154,11 +153,11 @@ impl Storage {
         }
         let marker = match bucket.rules.versioning {
             Versioning::Off => return DeletedObject { marker: None },
-            Versioning::Suspended if cx.release() >= SINCE => {
+            Versioning::Suspended => {
                 drop_null(self, &key, cx);
                 Version::NullMarker(cx.now())
             }
-            Versioning::On | Versioning::Suspended => Version::Marker(cx.now()),
+            Versioning::On => Version::Marker(cx.now()),
         };
         let key = VersionKey::new(key, cx.id());
         cx.put::<Versions>(&key, &marker);

@@ -4,7 +4,7 @@ use base::accounts::api::{ReadStanding, Standing, UserId};
 use entity::operation::NO_ACCOUNT;
 use entity::{Caller, Operating, ProblemClass, Refusal, Stop};
 
-use crate::moderation::api::{ActionError, DeskId, IsEvidenceKept, IsModerator, ModeratorError};
+use crate::moderation::api::{DeskId, IsModerator, ModeratorError};
 
 /// Refuses callers that may not moderate. It reads no cache, so a suspension or a lost role counts at once.
 pub(super) fn authorize(cx: &mut Operating<'_>) -> Result<(), Stop> {
@@ -13,17 +13,6 @@ pub(super) fn authorize(cx: &mut Operating<'_>) -> Result<(), Stop> {
     }
     let user = UserId(cx.account()?);
     if may_moderate(user, cx)? { Ok(()) } else { Err(ModeratorError::NoModerator.into()) }
-}
-
-/// As [`authorize`], for requests that nodes of release 3 cannot serve.
-pub(super) fn authorize_finalized(cx: &mut Operating<'_>) -> Result<(), Stop> {
-    authorize(cx)?;
-    if is_finalized(cx)? { Ok(()) } else { Err(ActionError::NotFinalized.into()) }
-}
-
-/// Whether the upgrade from release 3 is finalized.
-pub(super) fn is_finalized(cx: &mut Operating<'_>) -> Result<bool, Stop> {
-    Ok(cx.if_supported(|cx| cx.ask(&DeskId::ONLY, &IsEvidenceKept {}))? == Some(Ok(true)))
 }
 
 /// Whether an account is an active moderator.

@@ -2,7 +2,6 @@
 
 use base::accounts::api::UserId;
 use base::page::page;
-use base::released::RELEASE_5;
 use entity::{Answer, Handle, Id, Never, Table, data};
 use files::media::api::FileId;
 
@@ -161,7 +160,7 @@ pub(super) fn close_case(subject: ReportSubject, cx: &mut Cx<'_>) -> Option<Repo
             count => cx.put::<ReportCounts>(reporter, &(count - 1)),
         }
     }
-    if cx.release() < RELEASE_5 {
+    if !cx.release().is_finalized() {
         erase_evidence(&case, cx);
     }
     release_files(subject, files, cx);

@@ -7,7 +7,6 @@ use base::accounts::api::{
 use base::outcome::{PARTLY_DONE, partly_done};
 use entity::{Method, Operating, Operation, Permission, ProblemClass, Refusal, Route, Stop, data};
 
-use crate::moderation::access::is_finalized;
 use crate::moderation::api::{DeskId, EraseEvidence, EraseOwner};
 
 /// Deletes an account with all its data, also a suspended or pending one. There is no way back.
@@ -47,7 +46,7 @@ impl Operation for EraseAccount {
             return cx.call(&owner.user, &Close { password_hash })?.map_err(partly_done);
         }
         // The last holder may have deleted the account, or only changed its handle.
-        if let Some(Ok(last)) = cx.if_supported(|cx| cx.ask(&self.handle, &FindHolder {}))?
+        if let Ok(last) = cx.ask(&self.handle, &FindHolder {})?
             && cx.ask(&last.user, &ReadStanding {})?.is_err()
             && erase_evidence(last.user, cx)?
         {
@@ -59,5 +58,5 @@ impl Operation for EraseAccount {
 
 /// Returns whether there was any.
 fn erase_evidence(owner: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-    Ok(is_finalized(cx)? && cx.call(&DeskId::ONLY, &EraseEvidence { owner, is_last: false })??)
+    Ok(cx.call(&DeskId::ONLY, &EraseEvidence { owner, is_last: false })??)
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use base::accounts::api::{CLOSED_SETTLES_AFTER, ForceClose, UserId};
 use base::closing::PAUSE;
-use entity::{Answer, Handle, Id, Never, Release, Table, Time, data};
+use entity::{Answer, Handle, Id, Never, Table, Time, data};
 use files::media::api::{LibraryId, RetainFiles};
 
 use crate::moderation::actions::unlist_case;
@@ -28,9 +28,6 @@ pub const EVIDENCE_BYTES_MAX: usize = 52_000;
 
 /// Most copies in one answer. So many rows of the largest size fit.
 pub(super) const ANSWERED_MAX: usize = 15;
-
-/// The first release with evidence, reports of conversations and barred tags.
-const EVIDENCE_SINCE: Release = Release(4);
 
 /// Most copies that one command erases.
 const PAGE: usize = 20;
@@ -64,7 +61,7 @@ pub struct EraseEvidence {
     pub is_last: bool,
 }
 
-/// Asks whether the upgrade to the release with evidence is finalized.
+/// Always answered with yes. Nodes of release 4 ask it before they report or erase.
 #[data]
 pub struct IsEvidenceKept {}
 
@@ -177,8 +174,8 @@ impl Handle<EraseOwner> for Desk {
 }
 
 impl Answer<IsEvidenceKept> for Desk {
-    fn answer(&self, _: IsEvidenceKept, cx: &Cx<'_>) -> Result<bool, Never> {
-        Ok(cx.release() >= EVIDENCE_SINCE)
+    fn answer(&self, _: IsEvidenceKept, _: &Cx<'_>) -> Result<bool, Never> {
+        Ok(true)
     }
 }
 

@@ -35,9 +35,7 @@ pub fn file_audience(
     cx: &mut Operating<'_>,
 ) -> Result<Result<FileAudience, FindFileError>, Stop> {
     let (uses, profile) = ([(LibraryId(owner), ReadUses { file })], [(owner, Profile {})]);
-    let Some((mut uses, profile)) = cx.if_supported(|cx| cx.ask_both_recent(uses, profile))? else {
-        return Ok(Ok(FileAudience::Untracked));
-    };
+    let (mut uses, profile) = cx.ask_both_recent(uses, profile)?;
     let uses = match uses.remove(0) {
         Ok(uses) => uses,
         // A file that is deleted or taken down may be retained as evidence.
@@ -195,10 +193,7 @@ fn reads_a_message(file: FileId, uses: &[FileUse], cx: &mut Operating<'_>) -> Re
 /// Whether the caller is the operator, or a moderator other than the owner.
 fn is_reviewer(owner: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
     Ok(match *cx.caller() {
-        Caller::Account(account) => {
-            account != owner.0
-                && cx.if_supported(|cx| may_moderate(UserId(account), cx))? == Some(true)
-        }
+        Caller::Account(account) => account != owner.0 && may_moderate(UserId(account), cx)?,
         Caller::Operator => true,
         Caller::Anyone | Caller::Entity(_) | Caller::Itself => false,
     })

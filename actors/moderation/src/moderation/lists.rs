@@ -114,11 +114,11 @@ impl Operation for ListCases {
             .cases
             .iter()
             .map(|it| (DeskId::ONLY, ReadEvidence { subject: it.subject, is_rest: false }));
-        let mut kept = cx.if_supported(|cx| cx.ask_many(asked))?.into_iter().flatten();
+        let kept = cx.ask_many(asked)?;
         let (mut cases, mut users) = (Vec::new(), Vec::new());
-        for ReportCase { subject, reports } in page.cases {
+        for (ReportCase { subject, reports }, Ok(kept)) in page.cases.into_iter().zip(kept) {
             let content = inspect(subject, cx)?;
-            let mut evidence = kept.next().map_or_else(Vec::new, |Ok(it)| it.items);
+            let mut evidence = kept.items;
             if evidence.len() == ANSWERED_MAX {
                 evidence.extend(
                     cx.ask(&DeskId::ONLY, &ReadEvidence { subject, is_rest: true })??.items,

@@ -5,7 +5,7 @@ use base::page::PageLimit;
 use base::waiting::poll;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use crate::moderation::access::{authorize, authorize_finalized, problems};
+use crate::moderation::access::{authorize, problems};
 use crate::moderation::api::{
     ActionError, COMMENT_CHARS_MAX, CaseState, DeskId, FileRef, ModerationAction, PageCases,
     ReadEvidence, ReportSubject, TakeAction,
@@ -38,11 +38,7 @@ impl Operation for Moderate {
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         use ModerationAction::{Approve, Dismiss, Reject, Restore, Suspend, TakeDown, Unsuspend};
         use Standing::{Active, Pending, Suspended};
-        if matches!(self.subject, ReportSubject::Conversation(_)) {
-            authorize_finalized(cx)?;
-        } else {
-            authorize(cx)?;
-        }
+        authorize(cx)?;
         match (self.action, self.subject) {
             (Suspend, ReportSubject::Account(it)) => self.change(it, Active, Some(Suspended), cx),
             (Unsuspend, ReportSubject::Account(it)) => self.change(it, Suspended, Some(Active), cx),
@@ -80,8 +76,8 @@ impl Moderate {
         let Some(content) = inspect(self.subject, cx)? else {
             // A take-down closes the case of a deleted subject without erasing its evidence.
             let asked = ReadEvidence { subject: self.subject, is_rest: false };
-            let evidence = cx.if_supported(|cx| cx.ask(&DeskId::ONLY, &asked))?;
-            let owner = evidence.and_then(|Ok(it)| Some(it.items.first()?.content.owner));
+            let Ok(evidence) = cx.ask(&DeskId::ONLY, &asked)?;
+            let owner = evidence.items.first().map(|it| it.content.owner);
             return if is_take_down && owner.is_none() {
                 Err(ActionError::SubjectUnknown.into())
             } else {
@@ -126,9 +122,7 @@ impl Moderate {
 /// Whether a subject has a copy that belongs to none of the latest closed cases. A dismissal might erase that.
 fn may_have_open_evidence(subject: ReportSubject, cx: &mut Operating<'_>) -> Result<bool, Stop> {
     let asked = ReadEvidence { subject, is_rest: false };
-    let Some(Ok(evidence)) = cx.if_supported(|cx| cx.ask(&DeskId::ONLY, &asked))? else {
-        return Ok(false);
-    };
+    let Ok(evidence) = cx.ask(&DeskId::ONLY, &asked)?;
     let page = PageCases { state: CaseState::TakenDown, cursor: None, limit: PageLimit::default() };
     let cases = cx.ask(&DeskId::ONLY, &page)??.cases;
     let reports = cases.into_iter().filter(|it| it.subject == subject).flat_map(|it| it.reports);

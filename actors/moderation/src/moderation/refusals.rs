@@ -20,7 +20,6 @@ refusals! {
         Repeated => 409 "report_repeated" "You have reported this already; a moderator will review it.",
         CaseFull => 409 "report_case_full" "This has {CASE_REPORTS_MAX} open reports already; a moderator will review it.",
         Limit => 409 "report_limit" "You have {OPEN_REPORTS_MAX} open reports; wait until a moderator has reviewed some.",
-        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; conversations can be reported once the operator has finalized it.",
     }
 
     /// Why an action is not taken.
@@ -33,6 +32,7 @@ refusals! {
         OwnSubject => 403 "moderation_own_subject" "Moderators cannot decide about their own account or content; ask another moderator or the operator.",
         OfModerator => 403 "moderation_of_moderator" "Only the operator may suspend or unsuspend a moderator.",
         Unfinished => 503 "moderation_unfinished" "The action is logged and has not taken effect yet; repeat the request.",
+        // Unused; it keeps the position of the next one.
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; this is possible once the operator has finalized it.",
         Irreversible => 422 "moderation_irreversible" "The name of a conversation is not restored; its admins can set a new one.",
     }

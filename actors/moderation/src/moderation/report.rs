@@ -10,7 +10,6 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::objects::api::{RetainObjects, StorageId};
 use social::posts::api::{AuthorId, PostView, ReadPost, Visibility, look_up};
 
-use crate::moderation::access::is_finalized;
 use crate::moderation::api::{
     AddReport, AddReportWithEvidence, COMMENT_CHARS_MAX, DeskId, EVIDENCE_BYTES_MAX, MessageRef,
     ReportError, ReportReason, ReportSubject, file_audience,
@@ -46,18 +45,11 @@ impl Operation for SendReport {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let (reporter, Self { subject, reason, comment }) = (UserId(cx.account()?), self.clone());
-        let keeps_evidence = is_finalized(cx)?;
         let is_conversation = matches!(subject, ReportSubject::Conversation(_));
-        if is_conversation && !keeps_evidence {
-            return Err(ReportError::NotFinalized.into());
-        }
         let content = if may_report(reporter, subject, cx)? { inspect(subject, cx)? } else { None };
         let content = content.filter(|it| !it.is_taken_down).ok_or(ReportError::SubjectUnknown)?;
         let files = content.files.iter().map(|it| it.file).collect();
         let report = AddReport { reporter, subject, files, reason, comment };
-        if !keeps_evidence {
-            return Ok(cx.call(&DeskId::ONLY, &report)??);
-        }
         // The content of an erased account is removed page by page, and no copy may outlast it.
         if !is_conversation && cx.ask(&content.owner, &ReadStanding {})?.is_err() {
             return Err(ReportError::SubjectUnknown.into());

@@ -5,8 +5,7 @@ use base::page::PageLimit;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 use social::posts::api::{AuthorId, InspectPosts, PostId, Visibility};
 
-use crate::moderation::access::{authorize, authorize_finalized, problems};
-use crate::moderation::api::ActionError;
+use crate::moderation::access::{authorize, problems};
 use crate::moderation::inspect::{AccountSummary, SubjectContent, of_account, of_post, summary};
 
 /// Shows the profile of an account, whatever its standing is. For moderators.
@@ -75,11 +74,11 @@ impl Operation for ReviewPosts {
     type Reply = ReviewedPostPage;
 
     fn problems() -> Vec<ProblemClass> {
-        problems(&[ProfileError::PROBLEMS, &[ActionError::NotFinalized.problem().class]].concat())
+        problems(ProfileError::PROBLEMS)
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ReviewedPostPage, Stop> {
-        authorize_finalized(cx)?;
+        authorize(cx)?;
         let Self { user, cursor, limit } = *self;
         cx.ask(&user, &ReadStanding {})??;
         let page = cx.ask(&AuthorId(user), &InspectPosts { before: cursor, limit })??;

@@ -6,7 +6,7 @@ use entity::{
 };
 use social::posts::api::{BarTag, TagName};
 
-use crate::moderation::access::{authorize_finalized, problems};
+use crate::moderation::access::{authorize, problems};
 use crate::moderation::actions::check_note;
 use crate::moderation::api::{ActionError, COMMENT_CHARS_MAX, DeskId, LoggedChange};
 use crate::moderation::desk::{Actor, Cx, Desk};
@@ -78,7 +78,7 @@ impl Operation for BarHashtag {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        authorize_finalized(cx)?;
+        authorize(cx)?;
         Ok(cx.call(&DeskId::ONLY, self)??)
     }
 }
@@ -91,7 +91,7 @@ impl Operation for UnbarHashtag {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        authorize_finalized(cx)?;
+        authorize(cx)?;
         Ok(cx.call(&DeskId::ONLY, self)??)
     }
 }
@@ -100,11 +100,11 @@ impl Operation for ListBarredHashtags {
     type Reply = BarredHashtagPage;
 
     fn problems() -> Vec<ProblemClass> {
-        problems(&[ActionError::NotFinalized.problem().class])
+        problems(&[])
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<BarredHashtagPage, Stop> {
-        authorize_finalized(cx)?;
+        authorize(cx)?;
         Ok(cx.ask(&DeskId::ONLY, self)??)
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use entity::{Id, Release, Time, contract, data, event};
+use entity::{Id, Time, contract, data, event};
 use files::media::api::FileId;
 use social::posts::api::{PostId, PostRef};
 
@@ -100,9 +100,6 @@ impl ChartId {
         Self::NEWEST[usize::try_from(index).expect("there are few charts")]
     }
 }
-
-/// The first release that stores audiences, new posts and opt-outs.
-pub const TASTE_SINCE: Release = Release(4);
 
 /// Most views in one report. With [`COVISIT_WINDOW`] it bounds the messages of a command.
 pub const VIEWS_MAX: usize = 100;

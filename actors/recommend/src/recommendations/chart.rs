@@ -5,7 +5,7 @@ use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, data};
 
 use crate::recommendations::api::{
     CHART_AUTHOR_MAX, CHART_MAX, ChartId, Charts, CorrectHeat, EnterChart, HotPost, HotPosts,
-    LeaveChart, ListChart, TASTE_SINCE,
+    LeaveChart, ListChart,
 };
 use crate::recommendations::top::{Hottest, Top, list};
 
@@ -65,9 +65,7 @@ impl Handle<EnterChart> for Chart {
     fn handle(&mut self, enter: EnterChart, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let EnterChart { post } = enter;
         if ChartId::NEWEST.contains(&cx.key()) {
-            if cx.release() >= TASTE_SINCE {
-                cx.append::<Latest>(&post);
-            }
+            cx.append::<Latest>(&post);
             return Ok(());
         }
         if cx.get::<Hottest>(&post.of.post).is_none() && self.top.may_take(post.heat, CHART_MAX) {
@@ -103,9 +101,7 @@ impl Handle<LeaveChart> for Chart {
         };
         for it in found.into_iter().filter(|it| it.of.author == leave.author) {
             self.top.remove(it.of.post, cx);
-            if cx.release() >= TASTE_SINCE {
-                cx.append::<Removed>(&it);
-            }
+            cx.append::<Removed>(&it);
         }
         Ok(())
     }

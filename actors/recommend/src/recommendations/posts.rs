@@ -170,8 +170,7 @@ fn rerank(
     let Some(taste) = Taste::of(history) else { return Ok(()) };
     let best = ranked.iter().take(RERANKED_MAX);
     let asked: Vec<_> = best.map(|it| (ViewedPostId(it.item.post), ReadAudience {})).collect();
-    let answers = cx.if_supported(|cx| cx.ask_many_recent(asked))?.unwrap_or_default();
-    let audiences: Vec<_> = answers.into_iter().flatten().collect();
+    let audiences: Vec<_> = cx.ask_many_recent(asked)?.into_iter().flatten().collect();
     for (candidate, lift) in ranked.iter_mut().zip(taste.lifts(&audiences)) {
         candidate.score *= lift;
     }

@@ -52,15 +52,11 @@ impl Reader {
             return Ok(BTreeSet::new());
         }
         let mut excluded = hidden(users, cx)?;
-        // Neither is stored while a node of the previous release can lead a shard.
-        cx.if_supported(|cx| {
-            let find = FindRejecters { users: users.iter().copied().collect() };
-            excluded.extend(cx.ask(&FollowerId(self.user), &find)??.users);
-            let asked = users.iter().map(|it| (ViewerId(*it), GetDiscoverability {}));
-            let choices = users.iter().zip(cx.ask_many_recent(asked)?.into_iter().flatten());
-            excluded.extend(choices.filter(|it| !it.1.is_discoverable).map(|it| *it.0));
-            Ok(())
-        })?;
+        let find = FindRejecters { users: users.iter().copied().collect() };
+        excluded.extend(cx.ask(&FollowerId(self.user), &find)??.users);
+        let asked = users.iter().map(|it| (ViewerId(*it), GetDiscoverability {}));
+        let choices = users.iter().zip(cx.ask_many_recent(asked)?.into_iter().flatten());
+        excluded.extend(choices.filter(|it| !it.1.is_discoverable).map(|it| *it.0));
         Ok(excluded)
     }
 

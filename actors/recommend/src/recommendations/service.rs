@@ -1,11 +1,9 @@
 //! Service definition of recommendations: entities, event, subscriptions, and routes.
 
 use base::accounts::api::{AccountClosed, Standing, StandingChanged, UserId};
-use base::released::RELEASE_5;
-use base::suspension::SWEEP_SINCE;
 use entity::event::Commands;
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Release, Route, Service};
 use files::videos::api::VideoViewed;
 use social::posts::api::{
     PostDeleted, PostId, PostPublished, PostRef, PostRestored, PostTakenDown, Visibility,
@@ -38,16 +36,16 @@ pub fn service() -> Service {
                 if it.standing == Standing::Suspended { leave(it.user, None) } else { Vec::new() }
             },
         )
-        .on_since(SWEEP_SINCE, |it: &StandingChanged| match it.standing {
+        .on(|it: &StandingChanged| match it.standing {
             Standing::Active => come_back(it.user, None),
             Standing::Pending | Standing::Suspended => Vec::new(),
         })
-        .on_since(SWEEP_SINCE, |it: &PostRestored| come_back(it.author, Some(it.post)))
-        .on_since(RELEASE_5, |it: &StandingChanged| {
+        .on(|it: &PostRestored| come_back(it.author, Some(it.post)))
+        .on_since(Release::NEWEST, |it: &StandingChanged| {
             let is_suspended = it.standing == Standing::Suspended;
             vec![(ViewerId(it.user), SuspendViews { is_suspended })]
         })
-        .on_since(RELEASE_5, |it: &VideoViewed| {
+        .on_since(Release::NEWEST, |it: &VideoViewed| {
             vec![(ViewerId(it.viewer), NoteVideoView { video: it.video })]
         })
         .on(enter)

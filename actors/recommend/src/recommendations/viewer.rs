@@ -6,20 +6,17 @@ use base::closing::go_on;
 use base::suspension::{Suspension, forget_suspension, is_suspended};
 use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Never, Offset, Release, Stream, Table, data};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Offset, Stream, Table, data};
 use social::posts::api::PostRef;
 
 use crate::recommendations::api::{
     COVISIT_WINDOW, CheckedView, CountCovisit, CountTaste, CountViewer, DISMISSED_MAX,
     Discoverability, Dismiss, DismissError, EraseViewer, GetDiscoverability, HISTORY_MAX, Heat,
     HotPost, NoteViews, ReadViewer, ReportedView, SeenPost, SetDiscoverability,
-    SetDiscoverabilityError, TASTE_SINCE, Taste, Undismiss, ViewHistory, ViewRecorded, ViewedKind,
-    ViewedPostId, ViewerState, Viewers,
+    SetDiscoverabilityError, Taste, Undismiss, ViewHistory, ViewRecorded, ViewedKind, ViewedPostId,
+    ViewerState, Viewers,
 };
 use crate::recommendations::suspension::VideoViews;
-
-/// The release that has the entities of this service. Leaders of an earlier one would refuse their messages.
-const SINCE: Release = Release(3);
 
 /// A user as a viewer.
 #[data]
@@ -68,7 +65,7 @@ type Cx<'a> = Context<'a, Viewer>;
 impl Handle<NoteViews> for Viewer {
     fn handle(&mut self, note: NoteViews, cx: &mut Cx<'_>) -> Result<(), Never> {
         let mut history = seen(cx);
-        let is_counting = cx.release() >= SINCE && !is_suspended(cx);
+        let is_counting = !is_suspended(cx);
         for CheckedView { view, is_counted } in note.views {
             if is_counted && is_counting && history.iter().all(|it| it.post != view.post) {
                 history.insert(0, count(view, &history, cx));
@@ -115,10 +112,6 @@ impl Handle<SetDiscoverability> for Viewer {
         set: SetDiscoverability,
         cx: &mut Cx<'_>,
     ) -> Result<(), SetDiscoverabilityError> {
-        if cx.release() < TASTE_SINCE {
-            return Err(SetDiscoverabilityError::NotFinalized);
-        }
-
         if set.is_discoverable {
             cx.remove::<OptOut>(&());
         } else {
@@ -147,8 +140,7 @@ impl Handle<EraseViewer> for Viewer {
         for (item, ()) in cx.scan_all::<Dismissed>(SCAN_ROWS_MAX) {
             self.handle(Undismiss { item }, cx)?;
         }
-        let is_last = erase.is_last || cx.release() < SINCE;
-        go_on(self.dismissed_count > 0, is_last, |is_last| EraseViewer { is_last }, cx);
+        go_on(self.dismissed_count > 0, erase.is_last, |is_last| EraseViewer { is_last }, cx);
         Ok(())
     }
 }
@@ -181,9 +173,7 @@ fn count(view: ReportedView, history: &[SeenPost], cx: &mut Cx<'_>) -> SeenPost 
     cx.append::<Seen>(&seen);
 
     cx.send(&ViewedPostId(post), &CountViewer { view, is_video });
-    if cx.release() >= TASTE_SINCE
-        && let Some(taste) = Taste::of(history.iter().map(|it| it.post))
-    {
+    if let Some(taste) = Taste::of(history.iter().map(|it| it.post)) {
         cx.send(&ViewedPostId(post), &CountTaste { taste });
     }
     for earlier in history.iter().filter(|it| it.is_video == is_video).take(COVISIT_WINDOW) {

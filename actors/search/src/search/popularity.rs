@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use base::suspension::{Mark, PAGE_PAUSE, SWEEP_SINCE};
+use base::suspension::{Mark, PAGE_PAUSE};
 use entity::registry::Rows;
 use entity::search::{Document, Related, Searchable};
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
@@ -167,7 +167,7 @@ impl Popularity {
             let (count, needed) = (all.len() as u64, cx.setting::<SearchersMin>());
             if count < needed {
                 self.searchers = Some(all);
-            } else if count < needed + SPARE_SEARCHERS_MAX && cx.release() >= SWEEP_SINCE {
+            } else if count < needed + SPARE_SEARCHERS_MAX {
                 cx.put::<Supporters>(&q, &SupporterList { searchers: all });
             }
         }

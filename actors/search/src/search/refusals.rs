@@ -21,6 +21,7 @@ refusals! {
     pub SynonymError {
         Invalid => 422 "synonyms_invalid" "Give a name and 2 to {SYNONYMS_MAX} words or phrases, each of at most {SYNONYM_CHARS_MAX} characters.",
         Full => 409 "synonyms_full" "There are {SYNONYM_SETS_MAX} sets of synonyms; delete one first.",
+        // Only in stored replies.
         NotFinalized => 409 "synonyms_not_finalized" "Synonyms can be set after `roost finalize`.",
     }
 

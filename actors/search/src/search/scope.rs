@@ -33,7 +33,7 @@ impl Scope {
         let Some(user) = caller(cx) else { return Ok(Self::default()) };
         let (hidden, followed) =
             ([(BlockerId(user), AllHidden {})], [(FollowerId(user), AllFollowed {})]);
-        let (mut hidden, mut followed) = supported(cx, |cx| cx.ask_both_recent(hidden, followed))?;
+        let (mut hidden, mut followed) = cx.ask_both_recent(hidden, followed)?;
         let (hidden, followed) = (hidden.remove(0)?.users, followed.remove(0)?.users);
         Ok(Self { followed, hidden, ..Self::default() })
     }
@@ -42,19 +42,15 @@ impl Scope {
     pub(super) fn whole(cx: &mut Operating<'_>) -> Result<Self, Stop> {
         let mut scope = Self::public(cx)?;
         let Some(user) = caller(cx) else { return Ok(scope) };
-        let inbox = || [(ChatInboxId(user), ReadableConversations {})];
+        let inbox = [(ChatInboxId(user), ReadableConversations {})];
         let drive = [(DriveId(user), ReadableShares {})];
-        let (mut inboxes, shared) =
-            match cx.if_supported(|cx| cx.ask_both_recent(inbox(), drive))? {
-                Some((inboxes, mut drives)) => (inboxes, drives.remove(0)?),
-                None => (supported(cx, |cx| cx.ask_many_recent(inbox()))?, ShareIds::default()),
-            };
+        let (mut inboxes, mut drives) = cx.ask_both_recent(inbox, drive)?;
         let conversations = inboxes.remove(0)?.conversations;
         scope.readers.push(Readers::Account(user.0));
         scope.readers.extend(scope.followed.iter().map(|it| Readers::FollowersOf(it.0)));
         scope.readers.extend(conversations.iter().map(|it| Readers::MembersOf(it.0)));
 
-        let ShareIds { shares, needs_labels } = shared;
+        let ShareIds { shares, needs_labels } = drives.remove(0)?;
         if needs_labels {
             cx.gather(&DriveId(user), LabelShares {});
         }
@@ -103,12 +99,4 @@ pub(super) fn ask_index<A: Data>(
     cx: &mut Operating<'_>,
 ) -> Result<A, Stop> {
     Ok(cx.ask_view(view, queries)?.ok_or(SearchError::Unavailable)?)
-}
-
-/// Nodes of the previous release cannot say what a user may find.
-pub(super) fn supported<T>(
-    cx: &mut Operating<'_>,
-    steps: impl FnOnce(&mut Operating<'_>) -> Result<T, Stop>,
-) -> Result<T, Stop> {
-    Ok(cx.if_supported(steps)?.ok_or(SearchError::Unavailable)?)
 }

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use base::closing::go_on;
-use base::released::RELEASE_5;
 use base::suspension::Mark;
 use base::text::{is_blank, is_ignorable};
-use entity::{Answer, Context, Entity, Gather, Handle, Never, Release, Time, data};
+use entity::{Answer, Context, Entity, Gather, Handle, Never, Time, data};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::search::api::{
@@ -20,9 +19,6 @@ const COUNTED_AGAIN_AFTER: Duration = Duration::from_hours(24);
 
 /// Searches arrive up to so long after they were made. Those that may be from before a removal are not kept.
 const DELAY_MAX: Duration = Duration::from_secs(2);
-
-/// The release that has the entities of this service.
-const SINCE: Release = Release(3);
 
 /// A user as one who searches.
 #[data]
@@ -47,9 +43,6 @@ impl Entity for Searcher {
 
 impl Handle<NoteSearches> for Searcher {
     fn handle(&mut self, note: NoteSearches, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if cx.release() < SINCE {
-            return Ok(());
-        }
         for Searched { q, is_counted, is_missed } in note.searches {
             cx.publish(&UserSearched { user: cx.key().0, missed: is_missed.then(|| q.clone()) });
             let before = self.history.extract_if(.., |it| it.search.q == q).next();
@@ -82,12 +75,7 @@ impl Handle<ForgetSearches> for Searcher {
 impl Handle<EraseSearches> for Searcher {
     fn handle(&mut self, erase: EraseSearches, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         self.history.clear();
-        go_on(
-            false,
-            erase.is_last || cx.release() < SINCE,
-            |is_last| EraseSearches { is_last },
-            cx,
-        );
+        go_on(false, erase.is_last, |is_last| EraseSearches { is_last }, cx);
         Ok(())
     }
 }
@@ -101,7 +89,7 @@ impl Handle<SuspendSearches> for Searcher {
         }
         // Only the counters know what has left the history.
         let is_whole = self.history.len() < HISTORY_MAX && self.forgotten_at == Time::default();
-        if !is_whole && cx.release() >= RELEASE_5 {
+        if !is_whole && cx.release().is_finalized() {
             let mark = Mark { user: cx.key().0, is_suspended: all.is_suspended };
             cx.send_many(QueryCounterId::all(), &MarkSearcher { mark, from: String::new() });
         }

@@ -1,7 +1,6 @@
 //! Service definition of search: entities, subscription, routes, and settings.
 
 use base::accounts::api::{AccountClosed, Standing, StandingChanged};
-use base::suspension::SWEEP_SINCE;
 use entity::Method::{Delete, Get, Put};
 use entity::route::Of;
 use entity::{Permission, Route, Service};
@@ -35,7 +34,7 @@ pub fn service() -> Service {
         .publishes::<UserSearched>()
         .searchable(suggested())
         .on(|it: &AccountClosed| vec![(SearcherId(it.user), EraseSearches { is_last: false })])
-        .on_since(SWEEP_SINCE, |it: &StandingChanged| {
+        .on(|it: &StandingChanged| {
             let is_suspended = it.standing == Standing::Suspended;
             vec![(SearcherId(it.user), SuspendSearches { is_suspended })]
         })

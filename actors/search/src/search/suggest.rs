@@ -13,7 +13,7 @@ use crate::search::index::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Keyword, Matcher, 
 use crate::search::popularity::QUERY_KIND;
 use crate::search::ranking::name_boosts;
 use crate::search::request::SearchKind;
-use crate::search::scope::{Scope, caller, supported};
+use crate::search::scope::{Scope, caller};
 use crate::search::text::hangul::{in_other_layout, initials, is_consonant};
 use crate::search::text::name_key;
 
@@ -107,8 +107,7 @@ fn searches(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop
     };
     let hits = complete(typed, &query, &Scope::default(), cx)?;
     let own = caller(cx).map(|it| (SearcherId(it), ListSearches {}));
-    let (own, mut blocklist) =
-        supported(cx, |cx| cx.ask_both_recent(own, [(BlocklistId::ONLY, ReadBlocklist {})]))?;
+    let (own, mut blocklist) = cx.ask_both_recent(own, [(BlocklistId::ONLY, ReadBlocklist {})])?;
     let blocklist = blocklist.remove(0)?;
 
     let starts = [(!is_punctuation(typed)).then_some(name_key(typed)), other_layout(typed)];
@@ -127,7 +126,7 @@ fn searches(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop
 
 fn tags(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
     let asked = [(BlocklistId::ONLY, ReadBlocklist {})];
-    let blocklist = supported(cx, |cx| cx.ask_many_recent(asked))?.remove(0)?;
+    let blocklist = cx.ask_many_recent(asked)?.remove(0)?;
     let query = IndexQuery { sort: SearchSort::Newest, ..of_kind(SearchKind::Tag.name()) };
     let mut exact = query.clone();
     exact.required.push(Matcher::any([Keyword::MainName(&name_key(typed))]).into());

@@ -2,7 +2,7 @@
 
 use base::page::page;
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Release, Table, data};
+use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::search::api::{
     DeleteSynonyms, ListSynonyms, ReadThesaurus, SYNONYM_CHARS_MAX, SYNONYM_SETS_MAX, SYNONYMS_MAX,
@@ -10,9 +10,6 @@ use crate::search::api::{
 };
 use crate::search::index::Matcher;
 use crate::search::text::{Run, runs, tokens};
-
-/// The first release that has this entity.
-const SINCE: Release = Release(4);
 
 /// The thesaurus. All of it is in its table.
 #[data]
@@ -41,9 +38,6 @@ impl Handle<SetSynonyms> for Thesaurus {
         cx: &mut Context<'_, Self>,
     ) -> Result<SynonymSet, SynonymError> {
         let SetSynonyms { name, words } = set;
-        if cx.release() < SINCE {
-            return Err(SynonymError::NotFinalized);
-        }
         if !(2..=SYNONYMS_MAX).contains(&words.len())
             || !words.iter().chain([&name]).all(|it| is_valid(it))
         {

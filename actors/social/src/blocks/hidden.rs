@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::{UserId, is_release_5};
-use base::released::RELEASE_5;
 use entity::{Caller, Command, Context, Entity, Operating, Stop, data};
 
 use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
@@ -67,7 +66,7 @@ pub fn undo_if_blocked<E: Entity, U: Command<Kind = E::Kind>>(
     undo: &U,
     cx: &mut Context<'_, E>,
 ) {
-    if cx.release() >= RELEASE_5 {
+    if cx.release().is_finalized() {
         cx.send_or(&BlockerId(owner), &RequireUnblocked { user }, undo);
     }
 }

@@ -5,13 +5,14 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::operation::ASKED_MAX;
-use entity::{Gather, Offset, Time, Upgrade, contract, data};
+use entity::{Gather, Offset, Time, contract, data};
 
 pub use crate::feeds::closing::ForgetAuthors;
 pub use crate::feeds::cursor::Cursor;
 pub use crate::feeds::home_feed::HomePage;
 pub use crate::feeds::home_item::{HomeItem, Share};
 pub use crate::feeds::members_feed::{Wanted, members_feed};
+use crate::feeds::old_layouts::DeliverV1;
 pub use crate::feeds::refusals::{FollowersPageError, HomeFeedError, SpreadError};
 use crate::posts::api::PostId;
 
@@ -100,7 +101,7 @@ pub const BODY_DELIVERED_MAX: usize = 1_000;
 pub const LISTING_RETRY: Duration = Duration::from_secs(1);
 
 /// Puts a post into the feed. Two deliveries are two items: links deliver exactly once.
-#[data(version = 2, release = 1, previous = DeliverV1)]
+#[data(version = 2, previous = DeliverV1)]
 pub struct Deliver {
     /// Who published it.
     pub author: UserId,
@@ -109,25 +110,6 @@ pub struct Deliver {
     /// Its text, at most [`BODY_DELIVERED_MAX`] bytes: connected followers see the post without a query to the
     /// author. None if it is longer, or comes through the fan-out.
     pub body: Option<String>,
-}
-
-/// [`Deliver`] without the text.
-#[data]
-pub struct DeliverV1 {
-    /// Who published it.
-    pub author: UserId,
-    /// Which post.
-    pub post: PostId,
-}
-
-impl Upgrade<DeliverV1> for Deliver {
-    fn up(DeliverV1 { author, post }: DeliverV1) -> Self {
-        Self { author, post, body: None }
-    }
-
-    fn down(&self) -> DeliverV1 {
-        DeliverV1 { author: self.author, post: self.post }
-    }
 }
 
 /// Puts a post into the feed that its author shares: under the id of the share, which leads to the post.
@@ -234,7 +216,7 @@ pub struct Newest {
 }
 
 /// What a feed knows of a page.
-#[data(version = 2, release = 3, previous = NewestPostsV1)]
+#[data(version = 2)]
 pub struct NewestPosts {
     /// The page begins with the first post older than this one.
     pub before: PostId,
@@ -244,37 +226,10 @@ pub struct NewestPosts {
     pub posts: Vec<FeedPost>,
     /// Authors whose posts the feed may lack.
     pub sources: SourceList,
-    /// The newest post to take from each source that pushes the later ones, at most [`SOURCES_MAX`]. None until the
-    /// cluster is finalized.
+    /// The newest post to take from each source that pushes the later ones, at most [`SOURCES_MAX`].
     pub ends: Vec<FeedPost>,
     /// Whether [`MeasureGaps`] has something to ask.
     pub is_unmeasured: bool,
-}
-
-/// [`NewestPosts`] without the ends.
-#[data]
-pub struct NewestPostsV1 {
-    /// [`NewestPosts::before`]
-    pub before: PostId,
-    /// [`NewestPosts::since`]
-    pub since: PostId,
-    /// [`NewestPosts::posts`], at most as many.
-    pub posts: Vec<FeedPost>,
-    /// [`NewestPosts::sources`]
-    pub sources: SourceList,
-    /// [`NewestPosts::is_unmeasured`]
-    pub is_unmeasured: bool,
-}
-
-impl Upgrade<NewestPostsV1> for NewestPosts {
-    fn up(NewestPostsV1 { before, since, posts, sources, is_unmeasured }: NewestPostsV1) -> Self {
-        Self { before, since, posts, sources, ends: Vec::new(), is_unmeasured }
-    }
-
-    fn down(&self) -> NewestPostsV1 {
-        let Self { before, since, posts, sources, is_unmeasured, .. } = self.clone();
-        NewestPostsV1 { before, since, posts, sources, is_unmeasured }
-    }
 }
 
 /// A post of a feed.

@@ -4,7 +4,7 @@ use std::iter;
 
 use base::accounts::api::UserId;
 use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, Table, Upgrade, data};
+use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, Table, data};
 
 use crate::feeds::api::{
     AuthorPulled, Deliver, DeliverEdit, DeliverShare, EXAMINED_MAX, FeedEntry, FeedId, FeedPage,
@@ -12,6 +12,7 @@ use crate::feeds::api::{
 };
 use crate::feeds::gaps::{self, GapEnds, Gaps, TakenIn};
 use crate::feeds::hidden::{HiddenAuthors, is_hidden};
+use crate::feeds::old_layouts::{FeedItemV1, FeedV1};
 use crate::feeds::window::{Arrivals, note_arrival};
 use crate::posts::api::PostId;
 
@@ -22,26 +23,12 @@ pub(super) const READ_ITEMS: usize = 101;
 const PUBLIC_EDITS_MAX: usize = 75;
 
 /// A feed. Nearly all of it is in its tables.
-#[data(version = 2, release = 2, previous = FeedV1)]
+#[data(version = 2, previous = FeedV1)]
 #[derive(Default)]
 pub struct Feed {
-    /// Whether there are [`HiddenAuthors`]: others' deliveries need not look. Until the cluster is finalized it is not
-    /// stored, so what hidden authors push may reach the channel; pages leave it out all the same.
+    /// Whether there are [`HiddenAuthors`]: others' deliveries need not look. Older heads lack it, so what
+    /// hidden authors push may reach the channel; pages leave it out all the same.
     pub(super) has_hidden: bool,
-}
-
-/// [`Feed`] without hidden authors.
-#[data]
-pub struct FeedV1 {}
-
-impl Upgrade<FeedV1> for Feed {
-    fn up(_: FeedV1) -> Self {
-        Self::default()
-    }
-
-    fn down(&self) -> FeedV1 {
-        FeedV1 {}
-    }
 }
 
 impl Entity for Feed {
@@ -70,7 +57,7 @@ impl Stream for Pushed {
 }
 
 /// What was pushed.
-#[data(version = 2, release = 1, previous = FeedItemV1)]
+#[data(version = 2, previous = FeedItemV1)]
 pub enum FeedItem {
     /// A followed user has published a post.
     Post {
@@ -95,43 +82,6 @@ pub enum FeedItem {
         /// Which post.
         post: PostId,
     },
-}
-
-/// [`FeedItem`] without a text.
-#[data]
-pub enum FeedItemV1 {
-    /// [`FeedItem::Post`]
-    Post {
-        /// Who.
-        author: UserId,
-        /// Which post.
-        post: PostId,
-    },
-    /// [`FeedItem::Withdrawn`]
-    Withdrawn {
-        /// Who.
-        author: UserId,
-        /// Which post.
-        post: PostId,
-    },
-}
-
-impl Upgrade<FeedItemV1> for FeedItem {
-    fn up(before: FeedItemV1) -> Self {
-        match before {
-            FeedItemV1::Post { author, post } => Self::Post { author, post, body: None },
-            FeedItemV1::Withdrawn { author, post } => Self::Withdrawn { author, post },
-        }
-    }
-
-    fn down(&self) -> FeedItemV1 {
-        match *self {
-            Self::Post { author, post, .. } | Self::Edited { author, post } => {
-                FeedItemV1::Post { author, post }
-            }
-            Self::Withdrawn { author, post } => FeedItemV1::Withdrawn { author, post },
-        }
-    }
 }
 
 /// Whose items are shown.

@@ -14,7 +14,7 @@
 //! - `members_feed`: the same for users whom the reader need not follow
 //! - [`public_feed`]: posts of all authors, for visitors without an account
 //! - `channel`: live channel of a feed
-//! - [`service`]: service definition
+//! - [`service`]: service definition; `old_layouts`: stored layouts of earlier releases
 //! - `workload`, `newcomer_workload`: simulation workload
 
 pub mod api;
@@ -33,6 +33,7 @@ pub mod merge;
 #[cfg(feature = "simulated")]
 mod newcomer_workload;
 mod newest;
+mod old_layouts;
 pub mod public_feed;
 pub mod rank;
 mod refusals;
@@ -44,7 +45,7 @@ pub mod workload;
 
 pub use channel::{FeedChannel, FeedEvent};
 pub use fan_out::{FanOut, SharedFrom, Task, Tasks};
-pub use feed::{Feed, FeedItem, FeedItemV1, FeedV1, FollowedAuthors, PulledFrom, Pushed};
+pub use feed::{Feed, FeedItem, FollowedAuthors, PulledFrom, Pushed};
 pub use gaps::{Gap, GapEnds, Gaps, TakenIn};
 pub use hidden::{HiddenAuthor, HiddenAuthors};
 pub use service::service;

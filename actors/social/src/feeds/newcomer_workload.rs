@@ -119,7 +119,7 @@ impl Newcomers {
             // This page ends at the time of the feed's clock, and the clocks of a simulation jump back.
             self.step = Step::Measure;
         } else if newest.ends.len() == newest.sources.authors.len() {
-            // Until the cluster is finalized, sources have no ends.
+            // A source that is pulled has no end.
             self.shown.append(&mut page);
         }
     }

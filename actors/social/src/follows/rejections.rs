@@ -1,13 +1,10 @@
 //! Follower entity: the users who have removed this follower, or rejected a request. No route shows them.
 
 use base::accounts::api::{AllUsers, UserId};
-use entity::{Answer, Context, Never, Release, Table};
+use entity::{Answer, Context, Never, Table};
 
 use crate::follows::api::FindRejecters;
 use crate::follows::follower::Follower;
-
-/// The first release that stores rejections.
-const SINCE: Release = Release(4);
 
 /// The users who have turned the user away, and have accepted no request since.
 pub enum Rejecters {}
@@ -28,7 +25,5 @@ impl Answer<FindRejecters> for Follower {
 
 /// Records that `user` has turned the follower away.
 pub(super) fn note_rejection(user: UserId, cx: &mut Context<'_, Follower>) {
-    if cx.release() >= SINCE {
-        cx.put::<Rejecters>(&user, &());
-    }
+    cx.put::<Rejecters>(&user, &());
 }

@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Profile, UserId};
-use base::released::RELEASE_5;
 use entity::operation::ASKED_MAX;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Operating, Stop, data};
 
@@ -62,7 +61,7 @@ pub fn mark_actor<E: Entity>(
     is_suspended: bool,
     cx: &mut Context<'_, E>,
 ) {
-    if cx.release() >= RELEASE_5 {
+    if cx.release().is_finalized() {
         cx.send(&InboxId(reader), &MarkActor { notice: notice.withdrawn(), is_suspended });
     }
 }
@@ -125,7 +124,7 @@ pub(super) struct Absences {
 }
 
 impl Absences {
-    /// Checks some notifications and all unread ones. It finds none while a node of release 3 leads the inbox.
+    /// Checks some notifications and all unread ones. It finds none if the inbox does not answer.
     pub(super) fn of(found: &[FoundLine], cx: &mut Operating<'_>) -> Result<Self, Stop> {
         let notifications = found.iter().map(|it| it.listed.line.notification).collect();
         let question = (InboxId(UserId(cx.account()?)), ListActors { notifications });

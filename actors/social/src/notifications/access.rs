@@ -95,7 +95,7 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
     Ok(Sendable::Current(Box::new(Delivery { lines, ..delivery.clone() }), people))
 }
 
-/// What the inbox of the caller knows of some lines. A leader of release 2 tracks none.
+/// What the inbox of the caller knows of some lines.
 fn tracked(lines: &[&Line], cx: &mut Operating<'_>) -> Result<FoundNotifications, Stop> {
     if lines.is_empty() {
         return Ok(FoundNotifications::default());
@@ -103,14 +103,10 @@ fn tracked(lines: &[&Line], cx: &mut Operating<'_>) -> Result<FoundNotifications
     let inbox = InboxId(UserId(cx.account()?));
     let asked: BTreeSet<_> = lines.iter().map(|it| it.notification).collect();
     let find = FindNotifications { notifications: asked.into_iter().collect() };
-    let Some(Ok(found)) = cx.if_supported(|cx| cx.ask(&inbox, &find))? else {
-        let unlisted = lines.iter().map(|it| it.category.clone()).collect();
-        return Ok(FoundNotifications { unlisted, ..FoundNotifications::default() });
-    };
-    Ok(found)
+    Ok(cx.ask(&inbox, &find)??)
 }
 
-/// Those of some notifications that the caller still has. `None` if the inbox does not answer, as on a node of release 2.
+/// Those of some notifications that the caller still has. `None` if the inbox does not answer.
 pub(super) fn current(
     notifications: BTreeSet<NotificationId>,
     cx: &mut Operating<'_>,
@@ -172,7 +168,7 @@ fn source(found: &FoundLine) -> Option<PostRef> {
     }
 }
 
-/// Finds the comments that notifications of release 2 quote: of the latest comments on the post, the one that the actor
+/// Finds the comments that older notifications quote: of the latest comments on the post, the one that the actor
 /// wrote closest to the time of the notification. A deleted comment is not found.
 fn find_comments(found: &mut [FoundLine], cx: &mut Operating<'_>) -> Result<(), Stop> {
     let list =

@@ -2,7 +2,6 @@
 //!
 //! A subscriber stores only that its user has left it.
 
-use base::released::RELEASE_5;
 use entity::{Answer, Context, Handle, Never, Table, data};
 
 use crate::notifications::api::{Join, TopicName};
@@ -56,7 +55,7 @@ impl TopicName {
 
 /// Whether the user is in the topic `all` without having asked for it.
 pub(super) fn is_in_all_topic(cx: &Context<'_, Subscriber>) -> bool {
-    cx.release() >= RELEASE_5 && cx.get::<LeftAllTopic>(&()).is_none()
+    cx.release().is_finalized() && cx.get::<LeftAllTopic>(&()).is_none()
 }
 
 impl Handle<JoinAllTopic> for Subscriber {

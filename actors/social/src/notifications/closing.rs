@@ -2,7 +2,6 @@
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
-use base::released::RELEASE_5;
 use entity::{Context, Handle, Never, data};
 
 use crate::notifications::all_topic::LeftAllTopic;
@@ -120,7 +119,7 @@ impl Handle<LeaveAll> for Subscriber {
         for (topic, ()) in cx.scan_all::<JoinedTopics>(TOPICS_MAX) {
             self.handle(LeaveTopic { topic }, cx)?;
         }
-        if cx.release() >= RELEASE_5 {
+        if cx.release().is_finalized() {
             cx.send(&TopicName::all().topic(), &Leave { user: cx.key().0 });
             cx.remove::<LeftAllTopic>(&());
         }

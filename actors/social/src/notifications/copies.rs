@@ -19,7 +19,7 @@ type Cx<'a> = Context<'a, Inbox>;
 /// Category of comments. The subject of such a notice is the answered post, and its key is the id of the comment.
 pub const COMMENT: &str = "comment";
 
-/// Most notifications that are kept only to be sent. Older ones are not tracked, as those of release 2.
+/// Most notifications that are kept only to be sent. Older ones are not tracked.
 pub(super) const UNLISTED_MAX: usize = 200;
 
 /// Replaces the excerpt of a notice whose text was edited, if a notification shows it. Nothing is sent again.
@@ -62,7 +62,7 @@ pub struct FoundNotifications {
 }
 
 impl FoundNotifications {
-    /// Whether the inbox has no record of a line that may still hold: release 2 kept none of what it did not list.
+    /// Whether the inbox has no record of a line that may still hold: older inboxes lack what they did not list.
     pub(super) fn is_untracked(&self, line: &Line) -> bool {
         self.unlisted.contains(&line.category)
             && !self.withdrawn.contains(&line.notification)
@@ -75,7 +75,7 @@ impl FoundNotifications {
 pub struct FoundLine {
     /// The notification.
     pub listed: ListedLine,
-    /// The comment of its latest actor that it quotes. Notifications that release 2 stored have none.
+    /// The comment of its latest actor that it quotes. Older notifications have none.
     pub comment: Option<PostId>,
 }
 

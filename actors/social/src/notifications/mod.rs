@@ -14,7 +14,7 @@
 //! - [`my_notifications`], [`add_address`], [`hear_of`], [`unsubscribe`], [`broadcast`], [`preview`]: operations
 //! - `mail_address`: the address of an account, and its reset links; [`reset_by_mail`]: their operations
 //! - `closing`: removal of all that with the account
-//! - [`service`]: service definition
+//! - [`service`]: service definition; `old_layouts`: stored layouts of earlier releases
 //! - `workload`, `access_workload`: simulation workloads
 
 mod absent_actors;
@@ -42,6 +42,7 @@ mod mail_address;
 pub mod my_notifications;
 pub mod names;
 pub mod notice;
+mod old_layouts;
 mod outcomes;
 pub mod preferences;
 pub mod preview;
@@ -74,6 +75,6 @@ pub use outcomes::{Awaited, Deliveries, SentDelivery, Unopened};
 pub use service::service;
 pub use strangers::{FollowedUsers, StrangerBudget, StrangerBudgets, StrangerItem, StrangerItems};
 pub use subscriber::{Authors, JoinedTopics, Subscriber};
-pub use targets::{SentCode, SentCodes, Target, TargetV1, TargetV2, Targets};
+pub use targets::{SentCode, SentCodes, Target, Targets};
 pub use template_book::{TemplateBook, Templates};
 pub use topic::{Announcement, Announcements, Members, Topic};

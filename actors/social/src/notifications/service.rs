@@ -3,9 +3,8 @@
 use base::accounts::api::{
     AccountClosed, AccountOpened, PasswordChanged, SessionsEnded, StandingChanged, UserId,
 };
-use base::released::RELEASE_5;
 use entity::route::Of;
-use entity::{Method, Permission, Route, Service};
+use entity::{Method, Permission, Release, Route, Service};
 use files::videos::api::{VideoEnded, VideoState};
 
 use crate::blocks::api::{UserBlocked, UserHidden, UserShown};
@@ -52,7 +51,7 @@ pub fn service() -> Service {
         .setting::<StrangerPushes>()
         .setting::<StrangerMails>()
         .setting::<StrangerTexts>()
-        .on_since(RELEASE_5, |it: &AccountOpened| {
+        .on_since(Release::NEWEST, |it: &AccountOpened| {
             vec![(TopicName::all().topic(), Join { user: it.user })]
         })
         .on(|it: &SessionsEnded| vec![(DispatcherId(it.user), EndDevices { ended: *it })])

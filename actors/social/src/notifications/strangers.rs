@@ -204,7 +204,7 @@ pub(super) fn displaced(cx: &mut Context<'_, Inbox>) -> Option<(Id, Item)> {
     if let Some(place) = of_one.map(|it| it.1).or(of_all) {
         match cx.get::<Items>(&place) {
             Some(item) => return Some((place, item)),
-            // A node of release 2 has removed the notification.
+            // Older data has marks of notifications that are gone.
             None => unmark(place, cx),
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use base::accounts::api::{LABEL_CHARS_MAX, Secret, SessionsEnded, UserId};
 use entity::digest::sha256;
 use entity::sealing::{Credentials, is_sealed};
-use entity::{Answer, Handle, Id, Never, Table, Time, Upgrade, data};
+use entity::{Answer, Handle, Id, Never, Table, Time, data};
 
 use crate::notifications::api::{
     AddTarget, Address, CODE_TTL, Channel, Claim, CodeOutcome, Delivery, GiveUp, ListTargets,
@@ -15,6 +15,7 @@ use crate::notifications::api::{
 use crate::notifications::dispatcher::{Cx, Dispatcher, preferences};
 use crate::notifications::item::Item;
 use crate::notifications::lanes::{DeliveryLane, Parcel};
+use crate::notifications::old_layouts::TargetV2;
 use crate::notifications::template::CODE;
 use crate::notifications::unsubscribe::{PATH, UnsubscribeToken};
 
@@ -49,16 +50,16 @@ impl Table for Targets {
 #[data(secret, version = 3, release = 5, previous = TargetV2)]
 pub struct Target {
     pub(super) address: Address,
-    label: String,
+    pub(super) label: String,
     /// What the code and the token for unsubscribing are made of.
-    secret: Vec<u8>,
+    pub(super) secret: Vec<u8>,
     pub(super) is_confirmed: bool,
-    code: Option<SentCode>,
-    added_at: Time,
+    pub(super) code: Option<SentCode>,
+    pub(super) added_at: Time,
     /// Tells the registrations of a device apart: the latest counts.
-    registration: Id,
+    pub(super) registration: Id,
     /// The `created_at` of the session that has registered a device last. A JWT or a key has no session.
-    session_created_at: Option<Time>,
+    pub(super) session_created_at: Option<Time>,
 }
 
 /// Registers a device that ends with a session.
@@ -305,40 +306,5 @@ pub(super) fn remove_target(id: TargetId, cx: &mut Cx<'_>) {
     cx.remove::<Targets>(&id);
     if target.address.of_person().is_none() {
         cx.send(&id, &GiveUp { registration: target.registration });
-    }
-}
-
-base::layouts! {
-    pub struct TargetV2(secret, version = 2, release = 4, previous = TargetV1) for Target {
-        address: Address, label: String, secret: Vec<u8>, is_confirmed: bool, code: Option<SentCode>, added_at: Time, registration: Id;
-        session_created_at = None
-    }
-}
-
-/// [`Target`] up to release 3.
-#[data]
-pub struct TargetV1 {
-    address: Address,
-    label: String,
-    secret: Secret,
-    is_confirmed: bool,
-    code: Option<SentCode>,
-    added_at: Time,
-    registration: Id,
-}
-
-impl Upgrade<TargetV1> for TargetV2 {
-    fn up(before: TargetV1) -> Self {
-        let TargetV1 { address, label, secret, is_confirmed, code, added_at, registration } =
-            before;
-        let secret = secret.0.to_vec();
-        Self { address, label, secret, is_confirmed, code, added_at, registration }
-    }
-
-    fn down(&self) -> TargetV1 {
-        let Self { address, label, secret, is_confirmed, code, added_at, registration } =
-            self.clone();
-        let secret = Secret(secret.try_into().expect("earlier releases seal nothing"));
-        TargetV1 { address, label, secret, is_confirmed, code, added_at, registration }
     }
 }

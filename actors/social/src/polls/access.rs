@@ -34,7 +34,7 @@ pub struct ReadOrigin {}
 #[data]
 #[derive(Default)]
 pub struct PollOrigin {
-    /// Who has opened it. Polls of release 2 do not know until the backfill, and are for every account.
+    /// Who has opened it. Older polls do not know until the backfill, and are for every account.
     pub owner: Option<UserId>,
     /// Posts of the owner, the latest last, at most [`POSTS_MAX`]. Deleted ones stay, and grant no access.
     pub posts: Vec<PostRef>,
@@ -137,9 +137,6 @@ pub fn check_attachable(poll: PollId, cx: &mut Operating<'_>) -> Result<(), Stop
 }
 
 fn origin(poll: PollId, cx: &mut Operating<'_>) -> Result<PollOrigin, Stop> {
-    let Some(mut origins) = cx.if_supported(|cx| cx.ask_many_recent([(poll, ReadOrigin {})]))?
-    else {
-        return Ok(PollOrigin::default());
-    };
+    let mut origins = cx.ask_many_recent([(poll, ReadOrigin {})])?;
     Ok(origins.pop().expect("one answer for each question")?)
 }

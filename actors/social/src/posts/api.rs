@@ -23,17 +23,17 @@ pub use crate::posts::events::{
 };
 pub use crate::posts::followers::{FindFollowers, FollowerList};
 pub use crate::posts::index::{
-    AreLocksAnnounced, BucketId, FindAuthor, INDEX_SINCE, IndexPosts, IndexedPage, NoteAuthor,
-    NoteIndexedSlots, NoteLocksAnnounced, ReadIndexedSlots,
+    AreLocksAnnounced, BucketId, FindAuthor, IndexPosts, IndexedPage, NoteAuthor, NoteIndexedSlots,
+    NoteLocksAnnounced, ReadIndexedSlots,
 };
 pub use crate::posts::lock::{SetLocked, SweepLock};
 pub use crate::posts::new_post::{PublishWithCustom, mentioned};
+use crate::posts::old_layouts::PostViewV2;
 pub use crate::posts::pins::{Pin, Pinned, Unpin};
 pub use crate::posts::read::ExportPosts;
 pub use crate::posts::refusals::{
     FindAuthorError, LookupError, PinError, PublishError, UnknownPostError,
 };
-use crate::posts::released::{FoundV2, PostViewV2, PostsPageV2};
 pub use crate::posts::settings::{PublicFeed, PullAboveFollowers};
 pub use crate::posts::shares::{AddShare, RemoveShare};
 pub use crate::posts::suspension::{MarkFollower, SetSuspended, SweepAuthor};
@@ -361,14 +361,14 @@ impl Lookup {
 }
 
 /// What was found.
-#[data(version = 3, release = 4, previous = FoundV2)]
+#[data(version = 3)]
 pub struct Found {
     /// The posts in the order asked, at most [`LOOKUP_MAX`]; nothing where the author has no such one.
     pub posts: Vec<Option<PostView>>,
 }
 
 /// A post.
-#[data(version = 3, release = 4, previous = PostViewV2)]
+#[data(version = 3, previous = PostViewV2)]
 pub struct PostView {
     /// Its id.
     pub post: PostId,
@@ -425,7 +425,7 @@ pub struct Comments {
 }
 
 /// Some of an author's posts.
-#[data(version = 3, release = 4, previous = PostsPageV2)]
+#[data(version = 3)]
 pub struct PostsPage {
     /// Newest first, at most as many as wanted. There may be fewer although more follow.
     pub posts: Vec<PostView>,

@@ -24,7 +24,6 @@ use crate::posts::lock::{Locked, is_locked};
 use crate::posts::notices::withdraw_notices;
 use crate::posts::pins::Pins;
 use crate::posts::post::Post;
-use crate::posts::released::check_release;
 use crate::posts::shares::{SharedPosts, Shares};
 use crate::posts::take_down::{TakenDown, stored};
 
@@ -253,9 +252,6 @@ impl Author {
         cx: &mut Context<'_, Self>,
     ) -> Result<Published, PublishError> {
         publish.check()?;
-        if publish.needs_details() || custom.is_some() {
-            check_release(custom.as_ref(), cx)?;
-        }
 
         let (author, post) = (cx.key().0, PostId(cx.id()));
         let (reply_to, row) = (publish.reply_to, publish.row(custom).under_lock(is_locked(cx)));

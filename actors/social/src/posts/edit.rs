@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
-use base::released::RELEASE_5;
 use base::version::{field, is_outdated};
 use entity::route::present;
 use entity::{Answer, Caller, Context, Handle, Table, data};
@@ -21,9 +20,9 @@ use crate::posts::author::{
 };
 use crate::posts::lock::is_locked;
 use crate::posts::notices::reword_notices;
+use crate::posts::old_layouts::ChangePostV1;
 use crate::posts::pins::Pins;
 use crate::posts::post::{Details, Post};
-use crate::posts::released::{ChangePostV1, check_release};
 use crate::posts::take_down::stored;
 
 /// What posts were before their edits, by post and number of the edit.
@@ -121,7 +120,7 @@ impl Handle<NarrowPost> for Author {
         cx: &mut Context<'_, Self>,
     ) -> Result<PostView, PublishError> {
         let NarrowPost { change, visibility, answered } = narrow;
-        if cx.release() < RELEASE_5 {
+        if !cx.release().is_finalized() {
             return Err(PublishError::NotFinalized);
         }
         let post = change.post;
@@ -212,7 +211,7 @@ impl Author {
             cx.remove::<Archive>(&post);
             cx.remove::<Pins>(&post);
             self.withdraw_for_good(post, cx);
-        } else if cx.release() >= RELEASE_5 {
+        } else if cx.release().is_finalized() {
             cx.send_many(public_feed(row, cx), &DeliverEdit { author, post });
             self.deliver_edit(post, cx);
         }
@@ -352,7 +351,6 @@ impl Post {
         let text = PublishPost { warning, attachments, ..PublishPost::of(body) };
         text.check()?;
         details.custom = change.custom.unwrap_or(details.custom);
-        check_release(details.custom.as_ref(), cx)?;
 
         if text.body != self.body || text.warning != details.warning {
             if details.edits == EDITS_MAX {

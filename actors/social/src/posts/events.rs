@@ -7,7 +7,7 @@ use entity::{data, event};
 use crate::posts::api::{
     BODY_CHARS_MAX, EXCERPT_CHARS_MAX, MENTIONS_MAX, PostId, PostRef, Visibility, WARNING_CHARS_MAX,
 };
-use crate::posts::released::{PostEditedV1, PostPublishedV2};
+use crate::posts::old_layouts::{PostEditedV1, PostPublishedV2};
 
 event! {
     PostPublished "posts.published"
@@ -21,7 +21,7 @@ event! {
 }
 
 /// A post was published.
-#[data(version = 3, release = 4, previous = PostPublishedV2)]
+#[data(version = 3, previous = PostPublishedV2)]
 pub struct PostPublished {
     /// Who published it.
     pub author: UserId,
@@ -110,7 +110,7 @@ pub struct PostMentioned {
 }
 
 /// The text, the content warning or the custom fields of a public post were changed.
-#[data(version = 2, release = 4, previous = PostEditedV1)]
+#[data(version = 2, previous = PostEditedV1)]
 pub struct PostEdited {
     /// Who changed it.
     pub author: UserId,

@@ -1,6 +1,6 @@
 //! Reports which files and polls a post shows, so that they are served to its readers only.
 
-use entity::{Context, Release};
+use entity::Context;
 use files::media::api::{FileId, FileUse, attach_files, detach_files};
 
 use crate::polls::api::NoteAttached;
@@ -8,14 +8,9 @@ use crate::posts::api::{Attachment, PostId, PostRef};
 use crate::posts::author::Author;
 use crate::posts::post::Post;
 
-/// The first release in which all nodes know [`NoteAttached`]. The backfill reports earlier posts.
-const POLLS_NOTED_SINCE: Release = Release(3);
-
 /// Reports the files and polls of a new post.
 pub(super) fn published(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
-    if cx.release() >= POLLS_NOTED_SINCE {
-        cx.send_many(row.polls(), &NoteAttached { to: PostRef { author: cx.key().0, post } });
-    }
+    cx.send_many(row.polls(), &NoteAttached { to: PostRef { author: cx.key().0, post } });
     attach_files(cx.key().0, files(row), FileUse::Post(post.0), cx);
 }
 

@@ -3,17 +3,14 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use base::suspension::{SWEEP_SINCE, is_suspended};
+use base::suspension::is_suspended;
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Operating, Release, Stop, Table, data};
+use entity::{Answer, Context, Entity, Handle, Never, Operating, Stop, Table, data};
 
 use crate::posts::api::{Buckets, FindAuthorError, PostId, PostRef, Reader};
 use crate::posts::attachment_pages::stored_page;
 use crate::posts::author::Author;
 use crate::posts::suspension::begin_sweeps;
-
-/// The first release that has the index.
-pub const INDEX_SINCE: Release = Release(4);
 
 /// Number of buckets, which never changes. It is a prime, so that coarse clocks use all of them.
 const BUCKET_COUNT: u64 = 1_021;
@@ -150,11 +147,8 @@ impl Handle<NoteAuthor> for Bucket {
 
 impl Answer<FindAuthor> for Bucket {
     fn answer(&self, find: FindAuthor, cx: &Context<'_, Self>) -> Result<PostRef, FindAuthorError> {
-        match cx.get::<PostAuthors>(&find.post) {
-            Some(author) => Ok(PostRef { author, post: find.post }),
-            None if cx.release() < INDEX_SINCE => Err(FindAuthorError::NotFinalized),
-            None => Err(FindAuthorError::Unknown),
-        }
+        let author = cx.get::<PostAuthors>(&find.post).ok_or(FindAuthorError::Unknown)?;
+        Ok(PostRef { author, post: find.post })
     }
 }
 
@@ -195,7 +189,7 @@ impl Handle<IndexPosts> for Author {
         cx: &mut Context<'_, Self>,
     ) -> Result<IndexedPage, Never> {
         // Earlier releases did not spread suspensions.
-        if index.after.is_none() && is_suspended(cx) && cx.release() >= SWEEP_SINCE {
+        if index.after.is_none() && is_suspended(cx) {
             begin_sweeps(cx);
         }
         let (rows, next) = stored_page(index.after, cx);
@@ -206,16 +200,15 @@ impl Handle<IndexPosts> for Author {
     }
 }
 
-/// Updates the index. What is published before the upgrade is finalized is left to the backfill.
+/// Updates the index.
 pub(super) fn note_author(post: PostId, author: Option<UserId>, cx: &mut Context<'_, Author>) {
-    if cx.release() >= INDEX_SINCE {
-        cx.send(&BucketId::of(post), &NoteAuthor { post, author });
-    }
+    cx.send(&BucketId::of(post), &NoteAuthor { post, author });
 }
 
 /// Finds the author of a post. Callers find their own posts however far the index lags.
 pub(super) fn locate(post: PostId, cx: &mut Operating<'_>) -> Result<PostRef, Stop> {
-    let mut found = find(post, cx)?;
+    let (bucket, find) = (BucketId::of(post), FindAuthor { post });
+    let mut found = cx.ask(&bucket, &find)?;
     let reader = Reader::of(cx);
     if let Some(author) = reader.user().filter(|_| found.is_err())
         && !reader.is_gone(PostRef { author, post }, cx)?
@@ -223,15 +216,10 @@ pub(super) fn locate(post: PostId, cx: &mut Operating<'_>) -> Result<PostRef, St
         return Ok(PostRef { author, post });
     }
     for pause in RETRY_PAUSES_MS {
-        if found == Err(FindAuthorError::Unknown) {
+        if found.is_err() {
             cx.pause(Duration::from_millis(pause))?;
-            found = find(post, cx)?;
+            found = cx.ask(&bucket, &find)?;
         }
     }
     Ok(found?)
-}
-
-fn find(post: PostId, cx: &mut Operating<'_>) -> Result<Result<PostRef, FindAuthorError>, Stop> {
-    let found = cx.if_supported(|cx| cx.ask(&BucketId::of(post), &FindAuthor { post }))?;
-    Ok(found.unwrap_or(Err(FindAuthorError::NotFinalized)))
 }

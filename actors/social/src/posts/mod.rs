@@ -16,7 +16,7 @@
 //! - `notices`: what users are told of
 //! - `shares`: posts of others that an author passes on
 //! - `tag`: posts with one hashtag, which moderators may bar
-//! - `released`: layouts of earlier releases
+//! - `old_layouts`: stored layouts of earlier releases
 //! - `card`: posts as lists show them; `searchable`: posts and tags in the search index
 //! - [`new_post`], [`edit_own_post`], [`tag_posts`], [`user_comments`], [`user_counts`], [`user_pins`], [`user_post`],
 //!   [`user_posts`]: operations, on which the [`operations`] of `/v1/posts` build
@@ -46,13 +46,13 @@ mod index;
 mod lock;
 pub mod new_post;
 mod notices;
+mod old_layouts;
 pub mod operations;
 mod pages;
 mod pins;
 mod post;
 mod read;
 mod refusals;
-mod released;
 mod searchable;
 mod service;
 mod settings;
@@ -75,10 +75,6 @@ pub use edit::{AddedReaders, Newcomers, Revisions};
 pub use lock::Locked;
 pub use pins::Pins;
 pub use post::{Details, Post};
-pub use released::{
-    FoundV1, FoundV2, InspectedPostV1, PostEditedV1, PostPublishedV1, PostPublishedV2, PostV1,
-    PostV2, PostViewV1, PostViewV2, PostsPageV1, PostsPageV2,
-};
 pub use service::service;
 pub use shares::{SharedPosts, Shares};
 pub use tag::{Barred, Tag, Tagged};

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::{FindOwner, HandleOwner, Profile, UserId};
 use base::custom::Custom;
-use base::released::call_new;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::export::serde::Serialize;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
@@ -15,8 +14,8 @@ use crate::blocks::api::BlockedError;
 use crate::polls::api::{PollView, Results, UnknownPollError};
 use crate::posts::api::{
     ATTACHMENTS_MAX, Attachment, AuthorId, BODY_CHARS_MAX, MENTIONS_MAX, Mention, NewAttachment,
-    PostRef, PostView, Publish, PublishError, PublishPost, Published, Reader, Visibility,
-    WARNING_CHARS_MAX, read_post,
+    PostRef, PostView, PublishError, PublishPost, Published, Reader, Visibility, WARNING_CHARS_MAX,
+    read_post,
 };
 use crate::posts::attach::attach;
 use crate::reactions::api::check_root;
@@ -113,14 +112,9 @@ impl NewPost {
         let post = PublishPost { mentions, ..post };
         let published = match custom.clone() {
             Some(custom) => {
-                let with = PublishWithCustom { post: post.clone(), custom };
-                call_new(&author, &with, PublishError::NotFinalized, cx)?
+                cx.call(&author, &PublishWithCustom { post: post.clone(), custom })??
             }
-            None if post.needs_details() || !post.mentions.is_empty() => {
-                cx.call(&author, &post)??
-            }
-            // What nodes of any release take.
-            None => cx.call(&author, &Publish { body: post.body.clone() })??,
+            None => cx.call(&author, &post)??,
         };
         Ok(post.row(custom).view(published.post))
     }

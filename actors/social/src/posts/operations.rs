@@ -151,7 +151,7 @@ impl Operation for UpdatePost {
             let narrow = NarrowPost { change, visibility, answered };
             call_new(&AuthorId(author), &narrow, PublishError::NotFinalized, cx)?
         } else {
-            call_new(&AuthorId(author), &change, PublishError::NotFinalized, cx)?
+            cx.call(&AuthorId(author), &change)??
         };
         Ok(PostCard::new(view, profile, engagement))
     }

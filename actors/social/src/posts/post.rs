@@ -11,10 +11,10 @@ use crate::posts::api::{
     MENTION_BYTES_MAX, MENTIONS_MAX, Mention, PICTURE_BYTES_MAX, PostId, PostPublished, PostRef,
     PostView, PublishError, PublishPost, Visibility, WARNING_CHARS_MAX,
 };
-use crate::posts::released::PostV2;
+use crate::posts::old_layouts::PostV2;
 
 /// One post; its id says when it was published.
-#[data(version = 3, release = 4, previous = PostV2)]
+#[data(version = 3, previous = PostV2)]
 pub struct Post {
     /// The text.
     pub body: String,
@@ -178,12 +178,6 @@ impl PublishPost {
         let (reply_to, warning, mentions, visibility) = Default::default();
         let (quote, attachments) = Default::default();
         Self { body, reply_to, warning, mentions, visibility, quote, attachments }
-    }
-
-    /// Whether it has something that nodes of the first release cannot keep, and readers would miss.
-    pub(super) fn needs_details(&self) -> bool {
-        let has_more = self.reply_to.is_some() || self.warning.is_some() || self.quote.is_some();
-        has_more || self.visibility != Visibility::Public || !self.attachments.is_empty()
     }
 
     /// Checks the texts of a post.

@@ -41,7 +41,6 @@ refusals! {
     /// Why the index has no author for a post.
     pub FindAuthorError {
         Unknown => 404 "post_unknown" "There is no such post; it may have been deleted.",
-        NotFinalized => 409 "cluster_not_finalized" "Posts of others are found by their id alone once the upgrade of the cluster is finalized with `roost finalize`.",
     }
 
     /// Why nothing is looked up.

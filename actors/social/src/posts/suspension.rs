@@ -2,7 +2,7 @@
 //! user out of all counts.
 
 use base::accounts::api::{CLOSED_SETTLES_AFTER, UserId};
-use base::suspension::{Mark, SWEEP_SINCE, Suspension, Sweep, is_suspended};
+use base::suspension::{Mark, Suspension, Sweep, is_suspended};
 use entity::{Context, Handle, Id, Never, data};
 
 use crate::follows::api::{FollowerId, MarkFollowed, SweepFollows};
@@ -51,11 +51,9 @@ impl Handle<SetSuspended> for Author {
             (true, false) => cx.remove::<Suspension>(&()),
             (false, false) | (true, true) => return Ok(()),
         }
-        if cx.release() >= SWEEP_SINCE {
-            begin_sweeps(cx);
-            // A second pass finds what requests that were still under way have written.
-            cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &SweepAuthor::All);
-        }
+        begin_sweeps(cx);
+        // A second pass finds what requests that were still under way have written.
+        cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &SweepAuthor::All);
         Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! Moderation of an author's posts: a take-down hides a post, and can be undone.
 
 use base::page::{PageLimit, page};
-use base::suspension::{SWEEP_SINCE, is_suspended};
+use base::suspension::is_suspended;
 use entity::{Answer, Context, Handle, Never, Table, data};
 
 use crate::posts::api::{
@@ -13,7 +13,6 @@ use crate::posts::lock::{is_locked, viewer};
 use crate::posts::notices::restore_notices;
 use crate::posts::pins::Pins;
 use crate::posts::post::Post;
-use crate::posts::released::InspectedPostV1;
 use crate::posts::suspension::spread;
 
 /// Hides a post everywhere but in its author's export. It keeps its pin, reactions and comments. A repeat changes nothing.
@@ -50,7 +49,7 @@ pub struct InspectPosts {
 }
 
 /// A post as a moderator sees it.
-#[data(version = 2, release = 4, previous = InspectedPostV1)]
+#[data(version = 2)]
 pub struct InspectedPost {
     /// The post.
     pub post: PostView,
@@ -81,8 +80,7 @@ impl Handle<TakeDownPost> for Author {
         let row = stored(post, cx).ok_or(UnknownPostError::Unknown)?;
 
         cx.put::<TakenDown>(&post, &row);
-        // Earlier releases expect every pinned post in the archive.
-        let keeps_pin = cx.release() >= SWEEP_SINCE && cx.get::<Pins>(&post).is_some();
+        let keeps_pin = cx.get::<Pins>(&post).is_some();
         self.remove(post, &row, cx);
         if keeps_pin {
             cx.put::<Pins>(&post, &());
@@ -110,7 +108,7 @@ impl Handle<RestorePost> for Author {
         retag(PostRef { author, post }, "", row.public_body(), cx);
         restore_notices(post, &row, cx);
         cx.publish(&PostRestored { author, post });
-        if is_suspended(cx) && cx.release() >= SWEEP_SINCE {
+        if is_suspended(cx) {
             spread(&[(post, row)], cx);
         }
         Ok(())

@@ -360,7 +360,7 @@ pub struct CommentEntry {
     pub is_deleted: bool,
 }
 
-/// Asks which post this one answers. Nodes of release 2 know this, and not [`ReadPlace`].
+/// Asks which post this one answers.
 #[data]
 pub struct FindParent {}
 

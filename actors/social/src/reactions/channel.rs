@@ -68,7 +68,7 @@ impl Channel for PostChannel {
     }
 
     fn authorizes(post: &PostId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        let author = cx.if_supported(|cx| thread::author(*post, cx))?.flatten();
+        let author = thread::author(*post, cx)?;
         if let Some(author) = author.filter(|_| !probe::mutant!(SubscriberUnchecked)) {
             thread::read_thread(PostRef { author, post: *post }, &mut Reader::cached(cx), cx)?;
         }

@@ -2,7 +2,7 @@
 
 use base::accounts::api::UserId;
 use base::page::page;
-use entity::{Answer, Context, Handle, Never, Release, Table, data};
+use entity::{Answer, Context, Handle, Never, Table, data};
 
 use crate::posts::api::{PostId, PostRef};
 use crate::reactions::api::{
@@ -12,9 +12,6 @@ use crate::reactions::api::{
 };
 use crate::reactions::post::{Changes, ReactedPost, ThreadChange};
 use crate::reactions::thread::is_restricted;
-
-/// The first release whose nodes know [`Uncounted`]. Earlier ones count every row of [`CommentsBelow`].
-const UNCOUNTED_SINCE: Release = Release(3);
 
 /// How many public comments hang on a post. A count or a gap would tell strangers of the others.
 #[data]
@@ -215,8 +212,7 @@ impl CommentPlace {
     /// Tells the post that is answered how the comment is shown, and whether it counts.
     pub(super) fn send(self, cx: &mut Context<'_, ReactedPost>) {
         let (comment, state) = (PostRef { author: self.author, post: cx.key() }, self.told);
-        let is_uncounted = is_restricted(cx) && cx.release() >= UNCOUNTED_SINCE;
-        if is_uncounted && !probe::mutant!(PrivateCommentCounted) {
+        if is_restricted(cx) && !probe::mutant!(PrivateCommentCounted) {
             cx.send(&self.reply_to.post, &PlaceRestricted { comment, state });
         } else {
             cx.send(&self.reply_to.post, &PlaceComment { comment, state });

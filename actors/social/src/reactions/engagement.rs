@@ -94,7 +94,6 @@ pub(super) fn count_restricted(
     posts: Vec<(PostId, &mut Engagement)>,
     cx: &mut Operating<'_>,
 ) -> Result<(), Stop> {
-    // During an upgrade, a node of release 2 does not answer. It counts all comments.
     let lists = cx.ask_reachable(posts.iter().map(|it| (it.0, ListRestricted {})))?.into_iter();
     let lists: Vec<_> = lists.map(|it| it.map_or_else(Vec::new, |Ok(it)| it.comments)).collect();
     let readable = look_up(&lists.concat(), cx)?;

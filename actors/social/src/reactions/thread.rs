@@ -9,7 +9,7 @@ use crate::notifications::api::{InboxId, Notice, Notify};
 use crate::posts::api::{
     PostCard, PostId, PostRef, PostView, Reader, UnknownPostError, blocked_answers, cards,
 };
-use crate::reactions::api::{FindParent, Parent, ReactorId};
+use crate::reactions::api::ReactorId;
 use crate::reactions::comments::CommentsBelow;
 use crate::reactions::post::{ReactedPost, Users};
 
@@ -232,7 +232,7 @@ pub(super) fn read_thread(
     }
     reader.check_blocked(of.author, cx)?;
     let is_open = reader.is_gone(of, cx)?
-        && cx.if_supported(|cx| author(of.post, cx))?.is_none_or(|it| it == Some(of.author))
+        && author(of.post, cx)? == Some(of.author)
         && (reader.user() == Some(of.author) || !place(of.post, cx)?.is_restricted);
     if is_open { Ok(None) } else { Err(UnknownPostError::Unknown.into()) }
 }
@@ -260,13 +260,7 @@ pub(super) fn places(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<Th
 
 fn places_of(posts: &[PostId], cx: &mut Operating<'_>) -> Result<Vec<ThreadPlace>, Stop> {
     let asked = posts.iter().map(|it| (*it, ReadPlace {}));
-    if let Some(places) = cx.if_supported(|cx| cx.ask_many_recent(asked))? {
-        return Ok(places.into_iter().flatten().collect());
-    }
-    let parents = cx.ask_many_recent(posts.iter().map(|it| (*it, FindParent {})))?;
-    let place =
-        |Parent { reply_to }| ThreadPlace { reply_to, is_restricted: false, is_hidden: false };
-    Ok(parents.into_iter().flatten().map(place).collect())
+    Ok(cx.ask_many_recent(asked)?.into_iter().flatten().collect())
 }
 
 fn cached<Q: Query<Error = Never>>(

@@ -195,20 +195,6 @@ mod parse {
     }
 
     #[test]
-    fn a_downgraded_query_matches_entries_of_release_3() {
-        let tokens = ["dog", "run", "far", "집"].map(str::to_owned).into();
-        let entry = Entry { tokens, ..Entry::of(&Document::default()) };
-        for (typed, expected) in
-            [("far \"dogs running\"", true), ("far -dogs", false), ("dog -far집", false)]
-        {
-            let mut query = ParsedQuery::of(typed).to_index(All);
-            query.downgrade();
-            assert_eq!(query.matches(&entry), expected, "{typed}");
-            assert!(!query.boosted.iter().any(|it| matches!(it.0, Matcher::Near(..))));
-        }
-    }
-
-    #[test]
     fn arbitrary_text_is_a_query_and_finds_itself_in_quotes() {
         let seeds = ["-\"a b\" #c* 학교에서 ㅎㄱ", "東京 ไม่ e\u{301}\u{200B}ﷺ"].map(str::as_bytes);
         fuzz::target("search-query").seeds(seeds).run(|bytes| {

@@ -133,8 +133,7 @@ fn best<L, T>(
 /// Limits the scores of hashtags to what the posts that they list now are worth.
 fn check_tags(tags: Scored<TagTrend>, cx: &mut Operating<'_>) -> Result<Scored<TagTrend>, Stop> {
     let asked = tags.iter().map(|it| (it.1.tag.clone(), ReadUsage {}));
-    let Some(usages) = cx.if_supported(|cx| cx.ask_many_recent(asked))? else { return Ok(tags) };
-    let usages: Vec<TagUsage> = usages.into_iter().flatten().collect();
+    let usages: Vec<TagUsage> = cx.ask_many_recent(asked)?.into_iter().flatten().collect();
     // The posts of a large account take a while to leave their tags, but its profile goes at once.
     let has_few = |it: &TagUsage| it.authors.len() < USAGE_AUTHORS_MAX;
     let few: BTreeSet<_> =

@@ -8,7 +8,6 @@ use entity::{Time, data};
 
 use super::entry::{FACETS, Keyword};
 use crate::search::api::SynonymTokens;
-use crate::search::text::{LITERAL_MARK, runs, tokens};
 
 /// The view that operations ask. It takes [`IndexQueries`], and answers with their merged [`Hits`].
 pub const VIEW: &str = "search";
@@ -198,20 +197,6 @@ impl From<Matcher> for Clause {
 }
 
 impl IndexQuery {
-    /// Leaves out what nodes and entries of release 3 lack: nearness, and unstemmed words as conditions.
-    pub fn downgrade(&mut self) {
-        self.boosted.retain(|it| !matches!(it.0, Matcher::Near(..)));
-        for matcher in self.required.iter_mut().flat_map(|it| &mut it.0).chain(&mut self.excluded) {
-            if let Matcher::Phrases(all) = matcher {
-                *matcher = Matcher::Phrase(all.swap_remove(0));
-            }
-            let Matcher::Phrase(terms) = matcher else { continue };
-            for term in terms.iter_mut().filter(|it| it.text.starts_with(LITERAL_MARK)) {
-                term.text = tokens(&runs(&term.text)).into_iter().map(|it| it.text).collect();
-            }
-        }
-    }
-
     /// Whether an entry is within the dates, and not dropped.
     pub fn admits(&self, at: Time, id: u64) -> bool {
         self.since.is_none_or(|it| at >= it)

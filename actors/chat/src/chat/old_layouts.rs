@@ -1,4 +1,4 @@
-//! Layouts of chat of earlier releases.
+//! Stored layouts of chat of earlier releases, with their conversions.
 
 use base::accounts::api::UserId;
 use base::custom::Custom;
@@ -9,8 +9,7 @@ use social::posts::api::Mention;
 
 use crate::chat::api::{
     ChangeMessage, ChatChange, ChatFile, ChatMessage, ChatRole, ConversationId, DeliverChange,
-    DeliveredChanges, EmojiCount, FoundMessage, InspectedMessage, MessageWritten, Seq,
-    StoredMessages, UnreadCounts, UpdateConversation,
+    EmojiCount, MessageWritten, Seq, UnreadCounts, UpdateConversation,
 };
 use crate::chat::tables::Member;
 
@@ -18,23 +17,6 @@ base::layouts! {
     pub(super) struct MemberV1 for Member {
         role: ChatRole, since: Time, read: Seq, mentions: Vec<Seq>, notified: Seq, typed_at: Time, is_muted: bool;
         answers = Vec::new()
-    }
-    pub struct ChatMessageV1 for ChatMessage {
-        seq: Seq, version: u64, author: Option<UserId>, client_id: String, body: String, mentions: Vec<Mention>,
-        files: Vec<ChatFile>, reply_to: Option<Seq>, thread: Option<Seq>, replies: u64, reactions: Vec<EmojiCount>,
-        sent_at: Time, edited_at: Option<Time>;
-        custom = None
-    }
-    pub struct DeliverChangeV1 for DeliverChange {
-        conversation: ConversationId, change: ChatChange, reader: Option<UserId>, counts: Option<UnreadCounts>,
-        message: Option<ChatMessageV1> => option
-    }
-    pub struct DeliveredChangesV1 for DeliveredChanges { changes: Vec<DeliverChangeV1> => list }
-    struct FoundMessageV1 for FoundMessage { message: ChatMessageV1 => one, own_reactions: Vec<String> }
-    pub struct InspectedMessageV1 for InspectedMessage { author: UserId, message: ChatMessageV1 => one, is_taken_down: bool }
-    pub struct MessageWrittenV1 for MessageWritten {
-        conversation: ConversationId, seq: Seq, author: UserId, body: String;
-        custom = None
     }
     pub struct ChangeMessageV1 for ChangeMessage {
         seq: Seq, body: Option<String>, mentions: Vec<Mention>, custom: Patched<Custom>;
@@ -45,5 +27,21 @@ base::layouts! {
         category: Patched<String>, picture: Patched<FileId>, custom: Patched<Custom>;
         if_match = None
     }
-    pub struct StoredMessagesV1 for StoredMessages { messages: Vec<FoundMessageV1> => list, next: Option<Seq> }
+}
+
+base::old_layouts! {
+    pub struct ChatMessageV1 for ChatMessage {
+        seq: Seq, version: u64, author: Option<UserId>, client_id: String, body: String, mentions: Vec<Mention>,
+        files: Vec<ChatFile>, reply_to: Option<Seq>, thread: Option<Seq>, replies: u64, reactions: Vec<EmojiCount>,
+        sent_at: Time, edited_at: Option<Time>;
+        custom = None
+    }
+    pub struct DeliverChangeV1 for DeliverChange {
+        conversation: ConversationId, change: ChatChange, reader: Option<UserId>, counts: Option<UnreadCounts>,
+        message: Option<ChatMessageV1> => option
+    }
+    pub struct MessageWrittenV1 for MessageWritten {
+        conversation: ConversationId, seq: Seq, author: UserId, body: String;
+        custom = None
+    }
 }

@@ -1,0 +1,49 @@
+//! Stored layouts of the drive of earlier releases, with their conversions. Nodes of release 4 still send these commands.
+
+use entity::{Offset, Time, data};
+
+use crate::drive::api::{
+    BlockHash, CommitDriveFiles, Committed, CommittedFile, CreateDriveFolder, DriveEntry,
+    DrivePath, EntryId, MoveDriveEntry, NewFile, PutFile, Revision, RevisionId, ShareKey, Touch,
+};
+use crate::drive::state::{Entry, Renamed};
+
+base::old_layouts! {
+    pub struct CommitDriveFilesV1 for CommitDriveFiles { files: Vec<NewFileV1> => list }
+    pub struct CommittedV1 for Committed { files: Vec<CommittedFile>; changes = None }
+    pub struct CreateDriveFolderV1 for CreateDriveFolder {
+        share: Option<ShareKey>, path: DrivePath; mode = None; folder = None
+    }
+    pub struct DriveEntryV1 for DriveEntry {
+        entry: EntryId, path: DrivePath, name: String, file: Option<Revision>, created_at: Time, is_shared: bool;
+        mode = None
+    }
+    pub(super) struct EntryV1 for Entry {
+        parent: Option<EntryId>, name: String, file: Option<Revision>, placed: Offset, below_names: u64,
+        below_bytes: u64, is_shared: bool, has_properties: bool, renamed: Option<Renamed>;
+        mode = None; shares = Vec::new()
+    }
+    pub struct MoveDriveEntryV1 for MoveDriveEntry {
+        share: Option<ShareKey>, from: DrivePath, to: DrivePath, entry: Option<EntryId>; folder = None
+    }
+    struct NewFileV1 for NewFile {
+        path: DrivePath, content: BlockHash, base: Option<RevisionId>, modified_at: Option<Time>;
+        mode = None; folder = None
+    }
+    pub struct PutFileV1 for PutFile { share: Option<ShareKey>, file: NewFileV1 => one }
+}
+
+/// [`Touch`] without a mark.
+#[data]
+pub struct TouchV1 {
+    folder: EntryId,
+    name: String,
+    is_tree: bool,
+    at: Time,
+}
+
+impl From<TouchV1> for Touch {
+    fn from(TouchV1 { folder, name, is_tree, at }: TouchV1) -> Self {
+        Self { folder, name, is_tree, at, mark: at.micros() }
+    }
+}
