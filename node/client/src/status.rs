@@ -60,7 +60,7 @@ pub struct ShardStatus {
     /// The shard that it was split from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<u32>,
-    /// Its Raft group, whose leader and log indexes it shares with other shards. Absent before version 0.4.
+    /// Its Raft group, whose leader and log indexes it shares with other shards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<u32>,
     /// The group that it is being copied to.

@@ -5173,7 +5173,7 @@ export interface Schemas {
   /** What a node is for a shard. */ ShardRole: 'leader' | 'voter' | 'learner' | 'none';
   /** A shard. */ ShardStatus: {
     /** Its copies, in the order in which they are to lead. */ copies: Schemas['CopyStatus'][];
-    /** Its Raft group, whose leader and log indexes it shares with other shards. Absent before version 0.4. */ group?: number | null;
+    /** Its Raft group, whose leader and log indexes it shares with other shards. */ group?: number | null;
     /** Whether it serves requests. */ is_serving: boolean;
     /** The node that leads it. */ leader?: number | null;
     /** What its leader says. */ led?: Schemas['LedReport'] | null;

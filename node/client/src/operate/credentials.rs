@@ -88,8 +88,7 @@ fn text(all: LockedCredentials) -> String {
     }
     if !all.pending_shards.is_empty() {
         parts.push(format!(
-            "The shards {:?} are not yet sealed under the current key; ask again later. After an \
-             upgrade, sealing begins with `roost finalize`.",
+            "The shards {:?} are not yet sealed under the current key; ask again later.",
             all.pending_shards
         ));
     }

@@ -23,9 +23,6 @@ pub struct Finalize {
     release: Option<u16>,
 }
 
-/// The first release of roost that knows applications.
-const APPLICATIONS_SINCE: u16 = 4;
-
 const EXAMPLES: &str = "\
 Examples:
   roost finalize
@@ -45,8 +42,7 @@ impl Finalize {
         let known = nodes.iter().map(|it| it.release).min().unwrap_or(0);
         let release = self.release.unwrap_or(known);
         // The application comes first: if it is refused, nothing has changed.
-        let is_whole = release == known && known >= APPLICATIONS_SINCE;
-        let application = if is_whole { self.finalize_application().await? } else { None };
+        let application = if release == known { self.finalize_application().await? } else { None };
         let mut json = json!({ "release": release });
         self.asking.put("release", json.clone()).await?;
         let mut lines = vec![format!("The release of the cluster is {release}.")];

@@ -23,9 +23,6 @@ const PAUSED: &str = "The cluster is paused: schedules, queues, functions and cr
 const CLOCKS_DISAGREE: &str =
     "No majority of the clocks agrees, so the right time is unknown. Set the clocks of all nodes.";
 
-/// The first release whose clusters can be paused.
-const PAUSE_RELEASE: u16 = 4;
-
 /// Shows the nodes, shards and backups of a cluster, and names what is unsafe.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
@@ -56,8 +53,7 @@ impl Status {
             asking.send(Method::GET, "backups", None)
         );
         let ((of_nodes, nodes), (of_shards, shards)) = (nodes?, shards?);
-        let is_paused = nodes.iter().all(|it| it.release >= PAUSE_RELEASE)
-            && asking.send(Method::GET, "pause", None).await?["is_paused"] == true;
+        let is_paused = asking.send(Method::GET, "pause", None).await?["is_paused"] == true;
         let has_quorum = !shards.iter().any(|it| lacks_quorum(it, &nodes));
         // Without one, these questions would only delay the answer that matters.
         let risks = if has_quorum {

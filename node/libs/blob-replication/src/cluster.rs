@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::meta::Roster;
-use cluster::meta::moves::is_finalized;
 use cluster::placement::place;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
@@ -46,11 +45,10 @@ pub struct View {
 }
 
 impl View {
-    /// The nodes that may have copies and are waited for. None has any before the cluster is finalized.
+    /// The nodes that may have copies and are waited for.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> {
-        let nodes = self.roster.nodes.keys().filter(|_| is_finalized(&self.roster.cluster));
         let is_empty = |node: &NodeId| self.down.contains(node) && self.roster.is_evacuated(*node);
-        nodes.copied().filter(move |it| !self.gone.contains(it) && !is_empty(it))
+        self.roster.nodes.keys().copied().filter(move |it| !self.gone.contains(it) && !is_empty(it))
     }
 
     pub(crate) fn up(&self) -> impl Iterator<Item = NodeId> {

@@ -114,11 +114,12 @@ impl World {
 
     fn tell(&self, node: u32, copies: u8, weights: &[u32]) {
         let mut roster = Roster::default();
-        (roster.cluster.copies, roster.cluster.release) = (copies, 3);
+        let release = entity::Release::NEWEST.0;
+        (roster.cluster.copies, roster.cluster.release) = (copies, release);
         for (number, &weight) in (1..).zip(weights) {
             let (name, address) = Default::default();
             let zone = self.state.with(|it| it.zones.get(&number).cloned()).unwrap_or_default();
-            let record = NodeRecord { name, disk: 0, zone, weight, address, release: 3 };
+            let record = NodeRecord { name, disk: 0, zone, weight, address, release };
             roster.nodes.insert(NodeId(number), record);
         }
         self.state.with(|it| it.rosters.insert(node, Arc::new(roster)));

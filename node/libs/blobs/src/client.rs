@@ -117,7 +117,7 @@ impl ObjectClient {
     pub fn check_shared(&self) -> Result<(), Problem> {
         if !self.is_shared.load(Ordering::Relaxed) {
             return Err(STORE_NOT_SHARED.because(
-                "This node does not have the blob store of its cluster. Set the section [blobs] as on the other nodes; after an upgrade, run `roost finalize`.",
+                "This node does not have the blob store of its cluster. Set the section [blobs] as on the other nodes.",
             ));
         }
         Ok(())

@@ -27,7 +27,7 @@ const ROUTE_TIMEOUT: Duration = Duration::from_secs(10);
 pub enum Side {
     /// The disks of the nodes.
     Nodes,
-    /// The setting `place`; without it, the folder that release 2 kept in the data folder.
+    /// The setting `place`; without it, the folder of older blobs within the data folder.
     Place,
 }
 

@@ -55,9 +55,6 @@ pub(crate) async fn search(view: &SearchView, question: &Bytes) -> Option<Hits> 
     let IndexQueries(queries) = IndexQueries::decode(question).expect("encoded by this program");
     let mut all = Hits::default();
     for mut query in queries {
-        if view.may_have_release_3() {
-            query.downgrade();
-        }
         query.now = query.now.or(all.now);
         query.statistics = query.statistics.or(all.statistics.clone());
         let (limit, now, key) = (query.limit, view.context().now(), QueryCache::key(&query));

@@ -9,6 +9,7 @@ use cluster::slots::SLOTS;
 use entity::search::Searchable;
 use entity::{Key, Time};
 use runtime::changes::ChangeFeed;
+use search::search::index::ANALYSIS;
 use tasks::Moment;
 
 use crate::documents::{Budget, Documents};
@@ -27,8 +28,6 @@ pub(crate) struct Follower {
     pub caught_up_at: Moment,
     /// Whether an operator has ordered a rebuild whose beginning is not written yet.
     pub is_rebuild_ordered: bool,
-    /// The [`Checkpoint::analysis`] that the index is to have.
-    pub analysis: Option<u16>,
 }
 
 /// What queries and operators know of a [`Follower`].
@@ -59,14 +58,7 @@ impl Progress {
 impl Follower {
     pub(crate) fn new(stored: Option<Checkpoint>, now: Moment) -> Self {
         let checkpoint = stored.clone();
-        Self {
-            stored,
-            checkpoint,
-            target: None,
-            caught_up_at: now,
-            is_rebuild_ordered: false,
-            analysis: None,
-        }
+        Self { stored, checkpoint, target: None, caught_up_at: now, is_rebuild_ordered: false }
     }
 
     /// Reads the log, until its end or that of the budget. Returns whether it has reached the end.
@@ -76,7 +68,7 @@ impl Follower {
         budget: &mut Budget,
         batch: &mut Batch,
     ) -> io::Result<bool> {
-        let has_gap = self.checkpoint.as_ref().is_none_or(|it| it.analysis < self.analysis);
+        let has_gap = self.checkpoint.as_ref().is_none_or(|it| it.analysis < Some(ANALYSIS));
         if has_gap || self.is_rebuild_ordered {
             self.rebuild(feed, has_gap).await?;
         }
@@ -139,7 +131,7 @@ impl Follower {
             scans,
             rebuild: Some(position.time),
             has_gap,
-            analysis: self.analysis,
+            analysis: Some(ANALYSIS),
         });
         self.target = self.target.filter(|_| !has_gap);
         Ok(())

@@ -9,7 +9,6 @@ use cluster::slots::{META, ShardId};
 use entity::Time;
 use futures::future::join_all;
 use runtime::changes::{ChangeFeed, next_change};
-use search::search::index::ANALYSIS;
 use tasks::Moment;
 
 use crate::documents::Budget;
@@ -206,9 +205,7 @@ impl Indexer {
         let mut all: Vec<_> = self.followers.values_mut().zip(feeds.values()).collect();
         all.sort_by_key(|it| it.0.caught_up_at);
         let mut caught_up = Vec::new();
-        let is_read_by_release_3 = self.view.index.is_shared() && self.view.may_have_release_3();
         for (follower, feed) in &mut all {
-            follower.analysis = (!is_read_by_release_3).then_some(ANALYSIS);
             if follower.read_log((feed, searchables), budget, batch).await? {
                 caught_up.push(feed.shard());
             }

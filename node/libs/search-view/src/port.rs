@@ -51,7 +51,7 @@ pub struct Checkpoint {
     pub rebuild: Option<Time>,
     /// Whether changes are missing that only the rebuild will bring.
     pub has_gap: bool,
-    /// The [version](search::search::index::ANALYSIS) with which the last rebuild has begun. Release 3 reads no checkpoint that has one.
+    /// The [version](search::search::index::ANALYSIS) with which the last rebuild has begun. Older checkpoints lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub analysis: Option<u16>,
 }

@@ -40,9 +40,6 @@ pub(crate) async fn answer(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
 
 /// The thesaurus, or its last copy. None if the entity has never answered.
 async fn current(view: &SearchView) -> Option<SynonymTokens> {
-    if view.may_have_release_3() {
-        return Some(SynonymTokens { lines: String::new() });
-    }
     let now = view.context().now();
     let is_due = view.thesaurus.with(|it| {
         let is_due = it.retry_at.is_none_or(|at| at <= now);

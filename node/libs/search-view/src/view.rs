@@ -138,11 +138,6 @@ impl SearchView {
         self.node().router().peers().context()
     }
 
-    /// Whether nodes of release 3 may still run in the cluster.
-    pub(crate) fn may_have_release_3(&self) -> bool {
-        self.node().router().roster().cluster.release <= 3
-    }
-
     /// How complete the index is that this node asks for a shard; none if it has none.
     pub(crate) fn state_of(&self, shard: ShardId) -> Option<IndexState> {
         let now = self.context().now();

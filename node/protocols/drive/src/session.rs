@@ -6,7 +6,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use blobs::ObjectClient;
 use clamd::Clamd;
-use drive::drive::api::{DriveId, Drives, ShareKey, call_drive, open_drive};
+use drive::drive::api::{DriveId, Drives, ShareKey, open_drive};
 use entity::route::Access;
 use entity::{Command, Problem, Query};
 use files::objects::api::StorageId;
@@ -104,7 +104,12 @@ impl Session {
         &self,
         command: &C,
     ) -> Result<C::Reply, Problem> {
-        self.pass.run_anew(|cx| call_drive(open_drive(self.share, cx)?, command, cx)).await
+        self.pass
+            .run_anew(|cx| {
+                let drive = open_drive(self.share, cx)?;
+                Ok(cx.call(&drive, command)??)
+            })
+            .await
     }
 }
 

@@ -2,10 +2,10 @@
 //! of its own, so a slow network does not make a long value impossible.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use keys::stores::api::{Batch, Binary, Blob, Outcome, PartitionId, Read, ReadChunk, Stage};
+use keys::stores::api::{Binary, Blob, PartitionId, ReadChunk, Stage};
 use tokio::time::{Instant, sleep};
 
-use crate::errors::{self, Error, OUTCOME_UNKNOWN, TRY_AGAIN};
+use crate::errors::{Error, OUTCOME_UNKNOWN, TRY_AGAIN};
 use crate::lane::RETRY_PAUSE;
 use crate::store::{Backend, DEADLINE, run_until};
 
@@ -45,35 +45,6 @@ impl Backend {
                 staged => return staged,
             }
         }
-    }
-
-    /// Reads the rest of the reply to a batch of one unit. When the reply changes meanwhile, it begins again.
-    pub(crate) async fn read_parts(
-        &self,
-        partition: PartitionId,
-        batch: Batch,
-        mut part: Outcome,
-    ) -> Result<Outcome, Error> {
-        let (mut read, began) = (Read { batch, skip_bytes: 0 }, Instant::now());
-        let (mut bytes, mut last_digest) = (Vec::<u8>::new(), None);
-        while let Outcome::Part { mut reply, inline_bytes, digest } = part {
-            if last_digest.replace(digest) == Some(digest) || bytes.is_empty() {
-                bytes.append(&mut reply.inline.0);
-            } else if began.elapsed() < DEADLINE {
-                bytes.clear();
-            } else {
-                return Err(TRY_AGAIN.to_owned());
-            }
-            read.skip_bytes = bytes.len() as u64;
-            if read.skip_bytes == inline_bytes {
-                reply.inline.0 = bytes;
-                return Ok(Outcome::Reply(reply));
-            }
-            let deadline = Instant::now() + DEADLINE;
-            let ran = run_until(&self.pass, deadline, |cx| cx.ask(&partition, &read)).await?;
-            part = ran.map_err(|it| errors::of_refusal(&it))?.outcomes.pop().ok_or(TRY_AGAIN)?;
-        }
-        Ok(part)
     }
 
     /// Appends the bytes of a blob. It fails when a volatile partition has lost them; the command has run then.

@@ -163,8 +163,7 @@ struct Budget {
 #[derive(Deserialize)]
 struct StoreView {
     store: String,
-    /// Older nodes send none.
-    id: Option<String>,
+    id: String,
     layout: String,
     durability: String,
     memory_bytes_max: Option<u64>,
@@ -362,7 +361,7 @@ fn store_table(stores: &[StoreView]) -> String {
             usage(hit_rate),
             or_dash(it.eviction.as_deref().unwrap_or_default()),
             usage(|it| it.evicted_keys.to_string()),
-            or_dash(it.id.as_deref().unwrap_or_default()),
+            or_dash(&it.id),
         ]);
     }
     let is_complete = stores.iter().all(|it| it.usage.is_some());

@@ -42,9 +42,6 @@ pub(crate) const OUTCOME_UNKNOWN: &str =
     "ERR outcome unknown: the store has not confirmed the command in time, and may still apply it";
 pub(crate) const NO_STORE: &str = "ERR the store has been deleted";
 
-/// The refusals of release 3 do not say which limit was reached.
-const TOO_LARGE_FOR_RELEASE_3: &str = "command too large: more than 24000 bytes in a key or message, or 3500000 bytes written or replied (16777216 by a read of a durable store) before the upgrade is finalized";
-
 pub(crate) fn of_limit(limit: Limit) -> Error {
     format!("ERR command too large: {limit}; nothing has happened")
 }
@@ -66,7 +63,7 @@ pub(crate) fn of_refusal(refusal: &BatchError) -> Error {
             return TRY_AGAIN.to_owned();
         }
         BatchError::Limit { limit, .. } => return of_limit(*limit),
-        BatchError::TooLarge { .. } => TOO_LARGE_FOR_RELEASE_3.to_owned(),
+        BatchError::TooLarge { .. } => "command too large".to_owned(),
         BatchError::TooSlow { .. } => format!("command too slow: more than {STEPS_MAX} steps"),
         BatchError::ScriptMemory { .. } => {
             let memory = CommandMemoryMib::NAME;

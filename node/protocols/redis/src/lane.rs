@@ -270,23 +270,14 @@ impl Lane {
         if !matches!(sent, Err(_) | Ok(Err(BatchError::Locked { .. }))) {
             self.answered_at = began + took;
         }
-        let has_part = |ran: &Ran| matches!(ran.outcomes.last(), Some(Outcome::Part { .. }));
         match sent {
-            // A shard may learn of release 4 after this node. Parts are read by unit, so the query is repeated.
-            Ok(Ok(ran)) if has_part(&ran) && self.has_shared_unit() => self.separate(),
-            Ok(Ok(mut ran)) => {
-                if let Some(part) = ran.outcomes.pop_if(|it| matches!(it, Outcome::Part { .. })) {
-                    let whole = Box::pin(self.complete(ran.outcomes.len(), part)).await;
-                    ran.outcomes.extend(whole);
-                }
+            Ok(Ok(ran)) => {
                 let busy = self.queue.len() + orders.len();
                 self.distribute(ran, count, took);
                 if writes && busy >= BUSY_JOBS_MIN && self.queue.is_empty() {
                     self.linger = (busy - busy / 8, self.answered_at + LINGER_MAX.min(took / 2));
                 }
             }
-            // Before release 4, a unit that only reads has room for a longer reply as a query of its own.
-            Ok(Err(BatchError::TooLarge { unit: 0 })) if writes && count > 1 => self.units_max = 1,
             Ok(Err(refusal)) => self.refused(&refusal, count, took).await,
             Err(problem) => self.failed(&problem, count).await,
         }
@@ -329,21 +320,9 @@ impl Lane {
         self.queue.iter_mut().flat_map(|it| &mut it.works).nth(unit).expect("it was sent")
     }
 
-    /// Yields the whole outcome of a unit from its first part, or gives its work an error.
-    async fn complete(&mut self, unit: usize, part: Outcome) -> Option<Outcome> {
-        let units = vec![self.sent_work(unit).unit.clone()];
-        let batch = self.batch(units);
-        let whole = self.backend.read_parts(self.partition, batch, part).await;
-        match &whole {
-            Ok(_) => self.answered_at = Instant::now(),
-            Err(error) => self.sent_work(unit).error = Some(error.clone()),
-        }
-        whole.ok()
-    }
-
     fn distribute(&mut self, ran: Ran, sent: usize, took: Duration) {
         let (mut finished, mut done) = (Vec::new(), 0);
-        let times = nanos_of_outcomes(ran.outcomes.len(), &ran.steps, took);
+        let times = nanos_of_outcomes(&ran.steps, took);
         for (outcome, nanos) in ran.outcomes.into_iter().zip(times) {
             let job = self.queue.front_mut().expect("each unit is of a job");
             let mut work = job.works.pop_front().expect("a job in the queue has work");
@@ -365,7 +344,7 @@ impl Lane {
                     job.outcomes.push(Err(errors::of_limit(Limit::BlockedBytes)));
                 }
                 Outcome::Part { .. } => {
-                    unreachable!("a part is the last outcome, and is completed")
+                    unreachable!("no leader replies in parts")
                 }
                 Outcome::Reply(_) | Outcome::Replies { .. } | Outcome::Watched(_) => {
                     job.add(outcome);
@@ -430,10 +409,11 @@ impl Lane {
                 return self.separate();
             }
             BatchError::Locked { unit: 0 } => return sleep(RETRY_PAUSE).await,
-            // The units before it run first. The first unit of a batch has the most room for its reply.
-            BatchError::Locked { unit } | BatchError::TooLarge { unit: unit @ 1.. } => {
+            // The units before it run first.
+            BatchError::Locked { unit } => {
                 return self.units_max = unit as usize;
             }
+            // The first unit of a batch has the most room for its reply.
             BatchError::Limit { unit: unit @ 1.., limit: Limit::ReplyBytes } => {
                 return self.units_max = unit.into();
             }
@@ -451,10 +431,6 @@ impl Lane {
         }
         // The refusal concerns one of its calls, which the next attempt finds.
         self.separate();
-    }
-
-    fn has_shared_unit(&self) -> bool {
-        self.queue.iter().flat_map(|it| &it.works).any(|it| it.count > 1)
     }
 
     /// Gives each queued call a unit of its own.

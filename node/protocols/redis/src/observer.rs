@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use keys::stores::api::{
-    EVENTS_RELEASE, EventClasses, KeyObservers, ObserveKeys, PartitionId, ReadKeyObservers, Topic,
+    EventClasses, KeyObservers, ObserveKeys, PartitionId, ReadKeyObservers, Topic,
 };
 use keys::stores::commands::info::Info;
 use tasks::Shared;
@@ -32,19 +32,8 @@ pub(crate) struct Observers {
     sweeper: Shared<Weak<()>>,
 }
 
-/// Refuses what nodes of the previous release do not know.
-pub(crate) fn check_release(store: &OpenStore) -> Result<(), Error> {
-    if store.backend.is_finalized() {
-        return Ok(());
-    }
-    Err("ERR this needs release 4; finalize the upgrade of the cluster first".to_owned())
-}
-
 /// `CONFIG GET notify-keyspace-events`
 pub(crate) async fn notifications(store: &OpenStore) -> Result<String, Error> {
-    if !store.backend.is_finalized() {
-        return Ok(String::new());
-    }
     Ok(store.backend.read_observers(store.first.hub()).await?.setting.classes.to_string())
 }
 
@@ -54,10 +43,6 @@ pub(crate) async fn set_notifications(store: &OpenStore, letters: &[u8]) -> Resu
         "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'.",
     )?;
     let (backend, hub) = (&store.backend, store.first.hub());
-    if letters.is_empty() && !backend.is_finalized() {
-        return Ok(());
-    }
-    check_release(store)?;
     let set =
         run_until(&backend.pass, Instant::now() + DEADLINE, |cx| Ok(cx.call(&hub, &classes)??));
     let notify = ObserveKeys::Notify(set.await.or(Err(OUTCOME_UNKNOWN))?);
@@ -91,9 +76,7 @@ pub(crate) fn sweeper(store: &OpenStore) -> Arc<()> {
 
 async fn sweep(backend: Arc<Backend>, partition: PartitionId, interest: Weak<()>) {
     while interest.strong_count() > 0 {
-        if backend.is_finalized()
-            && let Err(error) = backend.sweep(partition).await
-        {
+        if let Err(error) = backend.sweep(partition).await {
             tracing::debug!(%partition, error, "sweep of a volatile partition failed; retrying");
         }
         sleep(SWEEP_PERIOD).await;
@@ -120,10 +103,6 @@ impl OpenStore {
 }
 
 impl Backend {
-    pub(crate) fn is_finalized(&self) -> bool {
-        self.gateway.client.router().roster().release() >= EVENTS_RELEASE
-    }
-
     /// Sweeps a volatile partition if notifications are on. That brings it their setting, which it loses with its keys.
     async fn sweep(&self, partition: PartitionId) -> Result<(), Error> {
         let read = run_until(&self.pass, Instant::now() + DEADLINE, |cx| {

@@ -113,12 +113,8 @@ impl Connection {
     /// Adds a call to the unit of the one before it, and returns whether that was possible. Scripts stay apart, because a
     /// refused call of a shared unit is tried twice.
     pub(crate) fn join(&mut self, partition: PartitionId, command: &Command, call: &[u8]) -> bool {
-        let Some(&Owed::Of(last, count)) = self.pipeline.owed.last() else { return false };
-        if last != partition
-            || command.has(NO_SCRIPT)
-            || self.is_noloop()
-            || count == 1 && !self.store().backend.is_finalized()
-        {
+        let Some(&Owed::Of(last, _)) = self.pipeline.owed.last() else { return false };
+        if last != partition || command.has(NO_SCRIPT) || self.is_noloop() {
             return false;
         }
         let work = self.pipeline.works.get_mut(&partition).and_then(|it| it.last_mut());

@@ -164,13 +164,9 @@ impl Origin {
     }
 }
 
-/// Shares the time of a batch among its outcomes. Before release 4 they have no steps, and get equal shares.
-pub(crate) fn nanos_of_outcomes(
-    count: usize,
-    steps: &[u64],
-    took: Duration,
-) -> impl Iterator<Item = u128> {
-    let weights = (0..count).map(|at| 1 + u128::from(steps.get(at).copied().unwrap_or(0)));
+/// Shares the time of a batch among its outcomes, by their steps.
+pub(crate) fn nanos_of_outcomes(steps: &[u64], took: Duration) -> impl Iterator<Item = u128> {
+    let weights = steps.iter().map(|it| 1 + u128::from(*it));
     let step_nanos = (took.as_nanos() << FRACTION_BITS) / weights.clone().sum::<u128>().max(1);
     weights.map(move |weight| (step_nanos * weight) >> FRACTION_BITS)
 }

@@ -147,7 +147,6 @@ impl Connection {
             return Err(format!("ERR a connection has at most {TOPICS_MAX} subscriptions").into());
         }
         if command == "ssubscribe" {
-            observer::check_release(&store)?;
             Place::default().add(store.first, || names.to_vec())?;
         }
 

@@ -14,7 +14,6 @@ use resp::{Protocol, Reply};
 use crate::connection::Connection;
 use crate::errors::{Error, Failure, TRY_AGAIN};
 use crate::hub::{Inbox, Push};
-use crate::observer;
 use crate::tracker::Tracker;
 
 /// The subcommands of `CLIENT` that are answered here.
@@ -128,7 +127,6 @@ impl Connection {
 
     async fn start_tracking(&mut self, mut options: Options) -> Result<(), Error> {
         let (store, client) = (Arc::clone(self.store()), self.id);
-        observer::check_release(&store)?;
         options.follow(self.tracking.as_ref().map(|it| &it.options))?;
         let tracker = Tracker::of(&store).await.ok_or(TRY_AGAIN)?;
 

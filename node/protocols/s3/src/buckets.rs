@@ -1,10 +1,9 @@
 //! Buckets, their versioning and their CORS rules.
 
-use entity::Refusal;
 use files::objects::api::{
-    AbortUpload, BucketOption, BucketOptions, BucketView, ConfigureBucket, CorsRule, CreateBucket,
-    DeleteBucket, DeleteBucketWithUploads, ListBuckets, ListUploads, ListVersions, NamedCorsRule,
-    PageVersions, ReadBucket, ReadOptions, SetOption, StorageId, Versioning,
+    AbortUpload, BucketOption, BucketOptions, BucketView, CorsRule, CreateBucket, DeleteBucket,
+    DeleteBucketWithUploads, ListBuckets, ListUploads, ListVersions, NamedCorsRule, PageVersions,
+    ReadBucket, ReadOptions, SetOption, StorageId, Versioning,
 };
 use s3s::dto::{
     Bucket, BucketVersioningStatus, CORSConfiguration, CORSRule, CreateBucketConfiguration,
@@ -66,7 +65,8 @@ impl Backend {
         }
         let list =
             ListVersions { bucket: bucket.clone(), prefix: String::new(), after: None, limit: 1 };
-        let first = self.page_versions(owner, &PageVersions { list, after_version: None }).await?;
+        let page = PageVersions { list, after_version: None };
+        let first = self.objects.ask(owner, &page).await.map_err(failed)?;
         // A leader of release 4 takes a command for each upload.
         if first.versions.is_empty() {
             let list = ListUploads { bucket: bucket.clone(), prefix: String::new() };
@@ -132,14 +132,7 @@ impl Backend {
         owner: StorageId,
         bucket: String,
     ) -> S3Result<BucketOptions> {
-        match self.objects.ask(owner, &ReadOptions { bucket: bucket.clone() }).await {
-            Err(problem) if is_unsupported(&problem) => {
-                let expiry = self.bucket(owner, bucket).await?.rules.expiry;
-                let lifecycle = expiry.into_iter().map(Into::into).collect();
-                Ok(BucketOptions { lifecycle, ..BucketOptions::default() })
-            }
-            read => read.map_err(failed),
-        }
+        self.objects.ask(owner, &ReadOptions { bucket }).await.map_err(failed)
     }
 
     pub(crate) async fn set(
@@ -148,17 +141,7 @@ impl Backend {
         bucket: String,
         option: BucketOption,
     ) -> S3Result<()> {
-        let set = SetOption { bucket, option };
-        match self.objects.call(owner, &set).await {
-            Err(problem) if is_unsupported(&problem) => {
-                let SetOption { bucket, option } = set;
-                let rules = self.bucket(owner, bucket.clone()).await?.rules;
-                let rules = option.in_release_2(rules).map_err(|it| failed(it.problem()))?;
-                self.objects.call(owner, &ConfigureBucket { bucket, rules }).await
-            }
-            done => done,
-        }
-        .map_err(failed)
+        self.objects.call(owner, &SetOption { bucket, option }).await.map_err(failed)
     }
 
     pub(crate) async fn get_bucket_versioning(

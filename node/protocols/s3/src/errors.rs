@@ -67,7 +67,6 @@ fn code(problem: &Problem) -> S3ErrorCode {
         "bucket_not_empty" => S3ErrorCode::BucketNotEmpty,
         "bucket_unknown" => S3ErrorCode::NoSuchBucket,
         "buckets_full" => S3ErrorCode::TooManyBuckets,
-        "cluster_not_finalized" => S3ErrorCode::InvalidBucketState,
         "content_incomplete" => S3ErrorCode::IncompleteBody,
         // A leader of the release before does not know every command.
         "malformed" => S3ErrorCode::ServiceUnavailable,

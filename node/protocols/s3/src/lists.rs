@@ -2,7 +2,7 @@
 
 use files::objects::api::{
     KEY_BYTES_MAX, LISTED_MAX, ListObjects, ListUploads, ListVersions, ListedObject, ListedVersion,
-    ObjectList as Page, PageVersions, StorageId, VersionList, VersionName,
+    ObjectList as Page, PageVersions, StorageId, VersionName,
 };
 use s3s::dto::{
     CommonPrefix, CommonPrefixList, DeleteMarkerEntry, ListMultipartUploadsInput,
@@ -15,7 +15,7 @@ use s3s::{S3Request, S3Result, s3_error};
 use crate::access::owner;
 use crate::backend::Backend;
 use crate::checksums::algorithm_of;
-use crate::errors::{failed, is_unsupported};
+use crate::errors::failed;
 use crate::text::{Encoding, decode, encode, etag, read_version, timestamp, write_version};
 
 /// The only storage class.
@@ -172,19 +172,6 @@ impl Backend {
         })
     }
 
-    /// Asks for versions. A leader of the release before knows only pages that end behind a key.
-    pub(crate) async fn page_versions(
-        &self,
-        owner: StorageId,
-        page: &PageVersions,
-    ) -> S3Result<VersionList> {
-        match self.objects.ask(owner, page).await {
-            Err(problem) if is_unsupported(&problem) => self.objects.ask(owner, &page.list).await,
-            found => found,
-        }
-        .map_err(failed)
-    }
-
     /// Reads a page of versions, with those in a folder as one entry.
     async fn version_page(
         &self,
@@ -202,7 +189,7 @@ impl Backend {
             if let Some(folder) = asked.list.after.as_deref().and_then(folder) {
                 (asked.list.after, asked.after_version) = (Some(end_of(folder)), None);
             }
-            let found = self.page_versions(owner, &asked).await?;
+            let found = self.objects.ask(owner, &asked).await.map_err(failed)?;
             (asked.list.after, asked.after_version) =
                 (found.next, found.versions.last().map(|it| it.version));
             for version in found.versions {

@@ -174,10 +174,8 @@ impl Backend {
             ("object_deleted", _) => {
                 let ObjectPlace { bucket, key: prefix } = find.place.clone();
                 let list = ListVersions { bucket, prefix, after: None, limit: 1 };
-                let latest = self
-                    .page_versions(owner, &PageVersions { list, after_version: None })
-                    .await?
-                    .versions;
+                let page = PageVersions { list, after_version: None };
+                let latest = self.objects.ask(owner, &page).await.map_err(failed)?.versions;
                 latest
                     .first()
                     .filter(|it| it.is_marker && it.object.key == find.place.key)

@@ -143,11 +143,7 @@ mod tests {
     #[test]
     fn arbitrary_calls_run_or_are_refused() {
         let caller = Caller::Account(Id(1));
-        let site = Site {
-            origin: "http://a".to_owned(),
-            region: "b".to_owned(),
-            release: entity::Release::NEWEST,
-        };
+        let site = Site { origin: "http://a".to_owned(), region: "b".to_owned() };
         let url = format!("http://a/{}/q", Id(1));
         let seeds = [
             r#"CreateQueue {"QueueName":"a.fifo","Attributes":{"FifoQueue":"true"}}"#.to_owned(),

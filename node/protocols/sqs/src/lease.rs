@@ -153,11 +153,9 @@ fn extend(
     // In a standard queue a receipt handle outlasts its timeout, until the message is received again.
     let lost = states.iter_mut().zip(leases).filter(|it| *it.0 == LeaseState::Lost);
     let (lost, leases): (Vec<_>, Vec<_>) = lost.unzip();
-    if !leases.is_empty()
-        && !is_fifo(queue)
-        && let Some(renewed) = cx.if_supported(|cx| cx.call(&partition, &Renew { leases }))?
-    {
-        for (state, renewed) in lost.into_iter().zip(renewed?.leases) {
+    if !leases.is_empty() && !is_fifo(queue) {
+        let renewed = cx.call(&partition, &Renew { leases })??;
+        for (state, renewed) in lost.into_iter().zip(renewed.leases) {
             *state = renewed;
         }
     }

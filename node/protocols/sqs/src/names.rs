@@ -2,7 +2,7 @@
 
 use base::accounts::api::UserId;
 use base::jobs::api::{JobId, Lease, QueueError, QueueId, QueueOwnerId, QueueView, ReadQueue};
-use entity::{Id, Operating, Problem, Release, Stop};
+use entity::{Id, Operating, Problem, Stop};
 
 use crate::errors::{INVALID_ADDRESS, NO_QUEUE, NO_RECEIPT, NO_RESOURCE, PARAMETER};
 use crate::message::body_digest;
@@ -17,8 +17,6 @@ pub(crate) struct Site {
     pub(crate) origin: String,
     /// The region that the client is configured with.
     pub(crate) region: String,
-    /// The release that every node of the cluster has.
-    pub(crate) release: Release,
 }
 
 impl Site {
@@ -108,13 +106,12 @@ pub(crate) fn message_id(job: JobId) -> String {
     [&digits[..8], &digits[8..12], &digits[12..16], &digits[16..20], &digits[20..]].join("-")
 }
 
-/// The receipt handle of a message. It may come back through a node of release 2, which refuses one with a mark.
-pub(crate) fn receipt(queue: &QueueId, lease: Lease, release: Release) -> String {
-    let mark = if release < Release(3) { String::new() } else { mark(queue) };
-    format!("{}-{}{mark}", lease.job, lease.fence)
+/// The receipt handle of a message.
+pub(crate) fn receipt(queue: &QueueId, lease: Lease) -> String {
+    format!("{}-{}{}", lease.job, lease.fence, mark(queue))
 }
 
-/// The end of the receipt handles of a queue. Those of release 2 lack it.
+/// The end of the receipt handles of a queue. Older handles lack it.
 fn mark(queue: &QueueId) -> String {
     format!("-{}", &body_digest(queue.name())[..8])
 }
@@ -140,11 +137,7 @@ mod tests {
 
     #[test]
     fn queues_are_found_by_url_and_arn() {
-        let site = Site {
-            origin: "http://127.0.0.1:1".into(),
-            region: "eu-west-1".into(),
-            release: Release::NEWEST,
-        };
+        let site = Site { origin: "http://127.0.0.1:1".into(), region: "eu-west-1".into() };
         let caller = Caller::Account(ANN.parse().unwrap());
         let cx = Operating::new(&caller, &[]);
         let queue = named("a.fifo", &cx).unwrap();
@@ -169,12 +162,12 @@ mod tests {
     fn receipts_are_leases() {
         let lease = Lease { job: JobId(Id(5 << 64 | 7)), fence: 12 };
         let [queue, other] = ["a", "b"].map(|it| format!("{ANN}:{it}").parse::<QueueId>().unwrap());
-        let handle = receipt(&queue, lease, Release::NEWEST);
+        let handle = receipt(&queue, lease);
         for text in [&handle, &handle[..29]] {
             assert_eq!(super::lease(&queue, text), Ok(lease));
         }
         assert_eq!(message_id(lease.job), "00000000-0000-0005-0000-000000000007");
-        for text in ["", "a-1", "-", &handle[..27], &receipt(&other, lease, Release::NEWEST)] {
+        for text in ["", "a-1", "-", &handle[..27], &receipt(&other, lease)] {
             assert_eq!(
                 super::lease(&queue, text).map_err(|it| it.class),
                 Err(NO_RECEIPT),

@@ -191,7 +191,7 @@ fn site(request: &AdapterRequest, region: String) -> Site {
     let is_secure = peer.is_secure || headers("x-forwarded-proto").is_some_and(|it| it == "https");
     let scheme = if is_secure { "https" } else { "http" };
     let origin = format!("{scheme}://{}", headers("host").unwrap_or_default());
-    Site { origin, region, release: request.gateway.client.router().roster().release() }
+    Site { origin, region }
 }
 
 /// The value of a header; several are one with commas.

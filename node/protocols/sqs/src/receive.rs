@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base::jobs::api::{
-    LongPayload, QueueId, ReadPiece, TAKE_ONCE_RELEASE, Take, TakeOnce, TakenJob, UNIQUE_BYTES_MAX,
+    LongPayload, QueueId, ReadPiece, Take, TakeOnce, TakenJob, UNIQUE_BYTES_MAX,
 };
 use entity::{Operating, Stop};
 use serde::Deserialize;
@@ -68,10 +68,8 @@ impl Call for ReceiveMessage {
                     format!("ReceiveRequestAttemptId has at most {UNIQUE_BYTES_MAX} bytes.");
                 return Err(Stop::Refused(PARAMETER.because(detail)));
             }
-            Some(key) if site.release >= TAKE_ONCE_RELEASE => {
-                cx.call(&partition, &TakeOnce { take, key })??
-            }
-            Some(_) | None => cx.call(&partition, &take)??,
+            Some(key) => cx.call(&partition, &TakeOnce { take, key })??,
+            None => cx.call(&partition, &take)??,
         };
         let mut jobs = Vec::new();
         for job in taken.jobs {
@@ -115,7 +113,7 @@ impl ReceiveMessage {
         attributes.retain(|name, _| self.message_attribute_names.iter().any(|it| fits(name, it)));
         compact(json!({
             "MessageId": message_id(job.lease.job),
-            "ReceiptHandle": receipt(queue, job.lease, site.release),
+            "ReceiptHandle": receipt(queue, job.lease),
             "Body": content.body,
             "MD5OfBody": body_digest(content.body),
             "Attributes": (!known.is_empty()).then_some(known),

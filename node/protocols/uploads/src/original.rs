@@ -67,7 +67,7 @@ const SIGNATURES: [(usize, &[u8]); 31] = [
 
 /// Whether the bytes of a file that was stored as uploaded may tell where a picture or video was taken.
 ///
-/// Release 2 promised the addresses of its videos to everyone. Those that are MP4 files without metadata keep them.
+/// The addresses of older videos were promised to everyone. Those that are MP4 files without metadata keep them.
 ///
 /// # Errors
 ///

@@ -101,12 +101,10 @@ impl Device {
         for level in paths.chunk_by(|one, other| depth(one) == depth(other)) {
             let known = level.iter().filter_map(|it| Some((it, self.folder_of(it, &created)?)));
             let sent = known.map(|(path, folder)| {
-                let mode = self.if_finalized(folder_mode(&scan.tree, path));
-                self.create_folder(path, mode, self.if_finalized(Some(folder))).map(move |done| {
-                    match done {
-                        Err(error) if error.is_general() => Err(error),
-                        done => Ok((path, done)),
-                    }
+                let mode = folder_mode(&scan.tree, path);
+                self.create_folder(path, mode, Some(folder)).map(move |done| match done {
+                    Err(error) if error.is_general() => Err(error),
+                    done => Ok((path, done)),
                 })
             });
             let answers: Vec<_> =
@@ -142,11 +140,6 @@ impl Device {
         if above.is_empty() { self.state.root_entry } else { known }.map(EntryId)
     }
 
-    /// Leaves out a field that only a finalized cluster takes.
-    pub(crate) fn if_finalized<T>(&self, value: Option<T>) -> Option<T> {
-        value.filter(|_| self.state.is_finalized)
-    }
-
     async fn adjust(&self, batch: &[Target]) -> Result<Vec<()>, SyncError> {
         let entries = batch.iter().map(|(path, Attributes { mode, modified_at })| {
             let seen = &self.state.remote[&key(path)];
@@ -163,7 +156,7 @@ impl Device {
     ) -> Result<(), SyncError> {
         let (seen, path) = (&self.state.remote[&key(path)], self.absolute(path)?);
         if let Some(to) = step.destination() {
-            let folder = self.if_finalized(self.folder_of(to, &BTreeMap::new()));
+            let folder = self.folder_of(to, &BTreeMap::new());
             let (share, to, entry) = (self.state.share, self.absolute(to)?, seen.id.map(EntryId));
             let request = MoveDriveEntry { share, from: path, to, entry, folder };
             return self.remote.post_json("moves", &request).await.map(drop);

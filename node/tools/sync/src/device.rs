@@ -270,13 +270,10 @@ impl Device {
     }
 
     pub(crate) fn plan(&mut self, scan: &mut Scan) -> Vec<Action> {
-        let State { base, remote, is_finalized, .. } = &mut self.state;
+        let State { base, remote, .. } = &mut self.state;
         let agreed = base.files();
-        let mut actions = base.plan(&scan.tree, remote, &scan.excluded, world::now());
+        let actions = base.plan(&scan.tree, remote, &scan.excluded, world::now());
         self.is_dirty |= base.files() != agreed;
-        actions.retain(|it| {
-            *is_finalized || !matches!((it.side, &it.step), (Side::Remote, Step::Adjust(_)))
-        });
         if actions.is_empty() {
             let ignored =
                 Excluded { ignored: scan.excluded.ignored.clone(), ..Excluded::default() };

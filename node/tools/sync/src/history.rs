@@ -6,7 +6,6 @@ use drive::drive::api::{BlockHash, ChangeCursor};
 use drive::drive::reconcile::subtree;
 use reqwest::Method;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 use crate::{Device, SyncError};
 
@@ -55,15 +54,7 @@ impl Device {
 
     async fn is_in_history(&self, cursor: ChangeCursor) -> Result<bool, SyncError> {
         let given = [("cursor", Some(cursor.to_string()))];
-        match self.query::<History>(Method::GET, "history", &given).await {
-            Err(SyncError::Refused { status: 404 | 409, .. }) => {}
-            answer => return Ok(answer?.is_known),
-        }
-        // A cluster of release 3 knows only the changes that it still keeps.
-        match self.query::<IgnoredAny>(Method::GET, "changes", &given).await {
-            Err(error) if error.is("drive_cursor_expired") => Ok(false),
-            answer => answer.map(|_| true),
-        }
+        Ok(self.query::<History>(Method::GET, "history", &given).await?.is_known)
     }
 
     async fn rebase(&mut self) -> Result<(), SyncError> {

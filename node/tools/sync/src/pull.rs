@@ -54,7 +54,7 @@ pub(crate) struct ChangePage {
     pub(crate) changes: Vec<Change>,
     pub(crate) next: ChangeCursor,
     pub(crate) has_more: bool,
-    latest: Option<ChangeCursor>,
+    latest: ChangeCursor,
 }
 
 #[derive(Deserialize)]
@@ -102,7 +102,7 @@ impl Device {
             if page.changes.len() < BUSY_CHANGES_MIN {
                 return;
             }
-            cursor = page.latest.unwrap_or(page.next);
+            cursor = page.latest;
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     }
@@ -111,14 +111,7 @@ impl Device {
     async fn create_root(&self) -> Result<(), SyncError> {
         let (folder, root) = (&self.options.folder, DrivePath::default());
         let mode = item_of(&root, &fs::metadata(folder).map_err(at(folder))?).special_mode();
-        match self.create_folder(&root, mode, None).await {
-            // Nothing has told yet whether the cluster stores modes.
-            Err(SyncError::Refused { .. }) if mode.is_some() => {
-                self.create_folder(&root, None, None).await
-            }
-            created => created,
-        }
-        .map(drop)
+        self.create_folder(&root, mode, None).await.map(drop)
     }
 
     /// Gives the copy up. The new listing does not prove that the drive has gone through the `known` cursor.
@@ -164,15 +157,12 @@ impl Device {
         if page.changes.iter().any(|it| key(&it.path) == key(&self.state.root)) {
             self.check_root().await?;
         }
-        // A copy from before the upgrade lacks modes, and does not say what is shared.
-        let is_upgraded = page.latest.is_some() && !self.state.is_finalized;
-        if self.state.is_finalized != page.latest.is_some() {
+        if !std::mem::replace(&mut self.state.has_modes, true) {
             self.scope.widen();
-        }
-        self.state.is_finalized = page.latest.is_some();
-        if is_upgraded && self.state.base.files() > 0 {
-            self.list_again(Some(cursor));
-            return Ok(false);
+            if self.state.base.files() > 0 {
+                self.list_again(Some(cursor));
+                return Ok(false);
+            }
         }
         self.is_dirty |= page.next != cursor;
         self.state.cursor = Some(page.next);

@@ -13,7 +13,6 @@ use indicatif::ProgressBar;
 use reqwest::{Method, RequestBuilder};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
 use crate::SyncError;
@@ -96,9 +95,8 @@ impl Remote {
         route: &str,
         body: &impl Serialize,
     ) -> Result<Bytes, SyncError> {
-        let mut body = serde_json::to_value(body).expect("plain data has a JSON form");
-        remove_nulls(&mut body);
-        self.post_bytes(route, "application/json", body.to_string().into()).await
+        let body = serde_json::to_vec(body).expect("plain data has a JSON form");
+        self.post_bytes(route, "application/json", body.into()).await
     }
 
     pub(crate) async fn post_bytes(
@@ -171,16 +169,6 @@ pub(crate) fn with_query(route: &str, parameters: &[(&str, Option<String>)]) -> 
     let given = parameters.iter().filter_map(|(name, it)| Some((name, it.as_ref()?)));
     let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
     format!("{route}?{query}")
-}
-
-/// An older node refuses a field that it does not know, even without a value.
-fn remove_nulls(value: &mut Value) {
-    if let Value::Object(fields) = value {
-        fields.retain(|_, it| !it.is_null());
-        fields.values_mut().for_each(remove_nulls);
-    } else if let Value::Array(items) = value {
-        items.iter_mut().for_each(remove_nulls);
-    }
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, SyncError> {

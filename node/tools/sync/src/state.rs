@@ -28,7 +28,7 @@ use crate::{Options, SyncError};
 /// The name of the subfolder. It is never synchronized, at any depth.
 pub(crate) const FOLDER: &str = ".roost";
 
-/// The state as one line of JSON, and its hash as a second line, which version 0.3 did not write. The journal follows.
+/// The state as one line of JSON, and its hash as a second line, which older files lack. The journal follows.
 const FILE: &str = "state.json";
 
 /// Path and share once more, so that a folder whose state is lost is not merged with another tree.
@@ -60,9 +60,9 @@ pub(crate) struct State {
     /// The revisions that were agreed on since the last pull, each with the cursor behind it if the drive has told that.
     #[serde(default)]
     pub(crate) uploaded: Vec<(RevisionId, Option<ChangeCursor>)>,
-    /// Whether the cluster is finalized for release 4, and so stores modes.
-    #[serde(default)]
-    pub(crate) is_finalized: bool,
+    /// Whether `remote` has modes, and says what is shared. An older copy lacks both, and is listed again.
+    #[serde(default, rename = "is_finalized")]
+    pub(crate) has_modes: bool,
     /// The tree of the drive.
     pub(crate) remote: Tree,
     pub(crate) base: Base,

@@ -78,7 +78,6 @@ impl Device {
         let mut uploads = Vec::new();
         for (path, Attributes { mode, modified_at }) in self.pin_replaced(targets).await? {
             let Some(folder) = self.folder_of(&path, created) else { continue };
-            let (mode, folder) = (self.if_finalized(mode), self.if_finalized(Some(folder)));
             let content = scan.files[&key(&path)].content;
             let base = self.state.remote.get(&key(&path)).and_then(|it| it.revision);
             let new = self.absolute(&path).map(|path| NewFile {
@@ -87,7 +86,7 @@ impl Device {
                 base,
                 modified_at,
                 mode,
-                folder,
+                folder: Some(folder),
             });
             uploads.extend(self.settle(&path, new)?.map(|new| Upload { path, new }));
         }

@@ -14,11 +14,7 @@ export const ChangePassword = () => {
   const isFirst = status.value.value?.has_password === false;
   const title = isFirst ? common.value.addPassword : common.value.changePassword;
   const send = async (field: (name: string) => string) => {
-    // Nodes of earlier releases refuse these fields, and end all sessions.
-    const kept = {
-      ...(!field('end_sessions') && { keep_sessions: true }),
-      ...(!field('end_keys') && { keep_access_keys: true }),
-    };
+    const kept = { keep_sessions: !field('end_sessions'), keep_access_keys: !field('end_keys') };
     const body = { old: field('old'), new: field('new'), ...kept };
     // This browser gets a new session, so its present one must not be kept with the others.
     const ours = body.keep_sessions && (await call('get', '/v2/me/sessions')).items.find((it) => it.is_current);

@@ -60,12 +60,10 @@ async function table(mode: IDBTransactionMode) {
   return (await opened).transaction(TABLE, mode).objectStore(TABLE);
 }
 
-// A comment is stored without `user`: a tab of release 3 would publish it as a post.
+// Older drafts have fewer fields, and older comments name their author as `commenter`.
 type Stored = Draft & { commenter?: string };
-const stored = (it: Draft): Stored => (it.answers ? { ...it, user: '', commenter: it.user } : it);
-// Those of earlier releases have less.
-const restored = (it: Stored): Draft => ({ ...BLANK, ...it, user: it.commenter ?? it.user });
+const restored = ({ commenter, ...it }: Stored): Draft => ({ ...BLANK, ...it, user: commenter ?? it.user });
 
 export const readAll = async () => (await result((await table('readonly')).getAll())).map(restored);
-export const write = async (draft: Draft) => result((await table('readwrite')).put(stored(draft)));
+export const write = async (draft: Draft) => result((await table('readwrite')).put(draft));
 export const erase = async (id: number) => result((await table('readwrite')).delete(id));

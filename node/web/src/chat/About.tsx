@@ -1,7 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect, useId } from 'preact/hooks';
 import { call } from '../api/client';
-import { orPut } from '../api/released';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
 import { ChooseButton } from '../pictures/ChooseButton';
@@ -14,17 +13,14 @@ import { byCategory } from './rules';
 import { texts } from './texts';
 import type { Conversation } from './types';
 
-const ROUTE = '/v2/conversations/{conversation}';
 const CHARACTERS_MAX = { name: NAME_CHARACTERS_MAX, topic: 500, category: NAME_CHARACTERS_MAX };
 
 type Field = keyof typeof CHARACTERS_MAX;
 type Change = { name?: string; is_read_only?: boolean } & { [It in 'topic' | 'category' | 'picture']?: string | null };
 
 export function editConversation(conversation: string, body: Change) {
-  const request = { path: { conversation }, body };
-  const sent = call('patch', ROUTE, request);
-  const canPut = Object.keys(body).every((it) => ['name', 'is_read_only'].includes(it));
-  return conversations().change(conversation, canPut ? sent.catch(orPut(ROUTE, request)) : sent);
+  const sent = call('patch', '/v2/conversations/{conversation}', { path: { conversation }, body });
+  return conversations().change(conversation, sent);
 }
 
 /** Where an admin changes name, topic and category. Only what was typed in is sent: others may be editing too. */

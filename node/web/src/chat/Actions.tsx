@@ -4,7 +4,6 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { hasRole, type History } from 'roost-sdk';
 import { go } from '../address';
 import { call } from '../api/client';
-import { orPut } from '../api/released';
 import { report } from '../moderation/report';
 import { copyText } from '../parts/clipboard';
 import { EmojiButton } from '../parts/EmojiButton';
@@ -160,7 +159,7 @@ export const EditForm = ({ history, message: { seq } }: Shown) => {
   const edit = editOf(history);
   const save = () => {
     const request = { path: { conversation: history.id, seq }, body: { body: edit.value!.body.trim() } };
-    return call('patch', MESSAGE, request).catch(orPut(MESSAGE, request));
+    return call('patch', MESSAGE, request);
   };
   const { form, buttons } = useInlineForm(save, () => {
     if (edit.value?.seq === seq) edit.value = null;

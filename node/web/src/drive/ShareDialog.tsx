@@ -1,5 +1,4 @@
 // The links and members of one's own file or folder.
-import { Refusal } from 'roost-sdk';
 import { call } from '../api/client';
 import { CopyButton } from '../parts/CopyButton';
 import { Dialog } from '../parts/Dialog';
@@ -84,10 +83,7 @@ const Members = ({ path, file }: Entry) => {
   const { error, attempt } = useAttempts();
   const said = texts.value;
   const put = (user: string, role: string) =>
-    call('put', '/v2/drive/members', { body: { path, user, role: role as Role } }).then(list.reload, (error) => {
-      const isTooEarly = file && error instanceof Refusal && error.code === 'drive_not_folder';
-      throw isTooEarly ? new Refusal(error.status, '', said.filesAfterUpgrade, error.effect) : error;
-    });
+    call('put', '/v2/drive/members', { body: { path, user, role: role as Role } }).then(list.reload);
   const add = async (handle: string, role: string) =>
     put((await call('get', '/v2/handles/{handle}', { path: { handle } })).user, role);
   const remove = (user: string) =>

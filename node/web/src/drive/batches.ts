@@ -3,7 +3,7 @@ import { computed, signal } from '@preact/signals';
 import { isPassing, Refusal } from 'roost-sdk';
 import { call } from '../api/client';
 import { me } from '../state';
-import { idAt, pin, sendInto } from './identity';
+import { idAt, pin } from './identity';
 import { type Entry, join, type Location, parentOf } from './rules';
 
 export type Batch = {
@@ -50,7 +50,7 @@ export async function moveAll(at: Location, entries: readonly Entry[], folder: s
   const id = await run('moved', entries, async (it) => {
     // Undo has to know the origin before anything leaves it.
     if (!moved.length) await back();
-    moved.push(await sendInto(await target(), (guard) => move(at, it, join(folder, it.name), entries.length, guard)));
+    moved.push(await move(at, it, join(folder, it.name), entries.length, { folder: await target() }));
   });
   if (moved.length) update(id, () => ({ undo: () => moveAll(at, moved, origin, back) }));
 }
@@ -79,7 +79,7 @@ function restoreAll(entries: readonly Entry[]) {
 /** The latest items of the trash by their entries, as far back as it takes to find these. */
 async function findInTrash(entries: readonly Entry[]) {
   const found = new Map<string, string>();
-  for (let page = {}; ; ) {
+  for (let page = {}; ;) {
     const { items, next } = await call('get', '/v2/drive/trash', { query: { limit: 100, ...page } });
     for (const it of items) found.set(it.entry, it.item);
     if (!next || entries.every((it) => found.has(it.entry))) return found;

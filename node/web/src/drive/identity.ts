@@ -3,9 +3,6 @@ import { Refusal } from 'roost-sdk';
 import { call } from '../api/client';
 import type { Location } from './rules';
 
-/** How nodes refuse the field `folder` while the cluster is not finalized for release 4. */
-const UNSUPPORTED = ['cluster_not_finalized', 'invalid_input', 'unknown_field'];
-
 /** The id of what is at a path. Fails if that is not `expected`. */
 export async function idAt(query: Location, expected?: string) {
   const { entry } = await call('get', '/v2/drive/entry', { query });
@@ -24,10 +21,3 @@ export function pin(at: Location) {
   const settled = Promise.allSettled([check()]);
   return () => settled.then(check);
 }
-
-/** Sends a change that the server refuses unless it arrives in `folder`. */
-export const sendInto = <Reply>(folder: string, send: (guard: { folder?: string }) => Promise<Reply>) =>
-  send({ folder }).catch((error) => {
-    if (error instanceof Refusal && UNSUPPORTED.includes(error.code)) return send({});
-    throw error;
-  });

@@ -3,7 +3,7 @@ import { computed, type Signal, signal } from '@preact/signals';
 import { Refusal } from 'roost-sdk';
 import { call } from '../api/client';
 import { me } from '../state';
-import { pin, sendInto } from './identity';
+import { pin } from './identity';
 import { type Entry, isSamePath, join, type Location, namesOf, numbered, parentOf } from './rules';
 
 /** A file, or without one an empty folder. */
@@ -123,8 +123,7 @@ async function attempt(upload: Upload, signal: AbortSignal) {
   else {
     upload.target ??= decision === 'keepBoth' ? await freeBeside(at, existing!.name) : at;
     const base = decision === 'replace' ? existing?.file?.revision : undefined;
-    const send = (guard: object) => store(upload, { ...guard, ...(base && { base }) }, signal);
-    const { path, name } = await (folder ? sendInto(folder, send) : send({}));
+    const { path, name } = await store(upload, { ...(folder && { folder }), ...(base && { base }) }, signal);
     signal.throwIfAborted();
     if (!isSamePath(path, upload.target.path)) notices.value = [...notices.value, { upload, copy: name }];
     counts.value = { ...counts.value, stored: counts.value.stored + 1 };

@@ -1,6 +1,5 @@
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
-import { orPut } from '../api/released';
 import { useLoaded } from '../pages/useLoaded';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
@@ -59,10 +58,7 @@ const Form = ({ profile }: { profile: UserProfile }) => {
         avatar: avatar.file,
         links: links.value.filter((it) => it.label.trim() || it.url.trim()),
       };
-      const whole = { ...written, is_locked: profile.is_locked };
-      // PUT takes no banner.
-      if (banner.isChanged) await call('patch', '/v2/me/profile', { body: { ...written, banner: banner.file } });
-      else await call('patch', '/v2/me/profile', { body: written }).catch(orPut('/v2/me/profile', { body: whole }));
+      await call('patch', '/v2/me/profile', { body: banner.isChanged ? { ...written, banner: banner.file } : written });
       learnPeople([{ ...profile, ...written }]);
       avatar.onSaved();
       banner.onSaved();

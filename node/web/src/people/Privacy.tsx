@@ -1,6 +1,5 @@
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
-import { orPut } from '../api/released';
 import { useLoaded } from '../pages/useLoaded';
 import { Choice } from '../parts/Choice';
 import { Ghosts } from '../parts/Ghosts';
@@ -120,11 +119,7 @@ const Lock = ({ isLocked }: { isLocked: boolean }) => {
     attempt(async () => {
       isOn.value = is_locked;
       try {
-        await call('patch', '/v2/me/profile', { body: { is_locked } }).catch(async (refusal) => {
-          // PUT replaces the profile as a whole.
-          const { display_name = null, about = null, avatar = null, links } = await readProfile();
-          await orPut('/v2/me/profile', { body: { display_name, about, avatar, links, is_locked } })(refusal);
-        });
+        await call('patch', '/v2/me/profile', { body: { is_locked } });
         if (me.value) learnPeople([{ ...me.value, is_locked }]);
         // The loaded posts have the audience from before.
         forgetLists();

@@ -1,7 +1,6 @@
 import { useSignal } from '@preact/signals';
 import type { Post } from 'roost-sdk';
 import { call } from '../api/client';
-import { orPut } from '../api/released';
 import { Dialog } from '../parts/Dialog';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
@@ -24,14 +23,9 @@ export const EditDialog = ({ post, onClose }: Props) => {
   const send = () =>
     run(async () => {
       const written = { body: body.value.trim(), warning: warning.value.trim() || null };
-      const edit = { path: { post: post.post }, body: written };
-      const told = await (visibility.value === widest
-        ? call('patch', '/v2/posts/{post}', edit).catch(orPut('/v2/me/posts/{post}', edit))
-        : call('patch', '/v2/posts/{post}', { ...edit, body: { ...written, visibility: visibility.value } }));
-      const edited =
-        'visibility' in told
-          ? { ...written, visibility: told.visibility, edited_at: told.edited_at ?? null }
-          : { ...written, visibility: widest, edited_at: new Date().toISOString() };
+      const change = visibility.value === widest ? written : { ...written, visibility: visibility.value };
+      const told = await call('patch', '/v2/posts/{post}', { path: { post: post.post }, body: change });
+      const edited = { ...written, visibility: told.visibility, edited_at: told.edited_at ?? null };
       replaceEverywhere({ ...post, ...edited, share: null });
       edits.value = { ...edits.value, [post.post]: edited };
       onClose();

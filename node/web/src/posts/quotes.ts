@@ -2,8 +2,8 @@
 import type { Signal } from '@preact/signals';
 import { type Post, Refusal } from 'roost-sdk';
 import { call } from '../api/client';
-import { readPost } from '../api/released';
 import { Known } from './known';
+import { readPost } from './read';
 
 type Ref = NonNullable<Post['quote']>;
 /** `'gone'`: it was deleted, or is not for the reader. */

@@ -3,13 +3,13 @@ import { type Signal, signal } from '@preact/signals';
 import { LiveList, type Post, Refusal, type Schemas } from 'roost-sdk';
 import { place } from '../address';
 import { call, follow } from '../api/client';
-import { readPost } from '../api/released';
 import { learn } from '../people';
 import { me } from '../state';
 import { authorOf } from './address';
 import { begunComment } from './drafts';
 import { engagementOf, learnEngagement } from './engagement';
 import { removed, sentComment } from './lists';
+import { readPost } from './read';
 
 /** A post of a thread. A deleted one has no card, and leaves a gap. */
 export type ThreadItem = Schemas['ThreadItem'];

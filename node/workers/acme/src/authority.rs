@@ -21,7 +21,7 @@ use runtime::client::Client;
 use serde_json::Value;
 use tasks::Shared;
 use upstreams::certificates::api::{
-    ATTEMPTS_SINCE, AcmeAccount, ForgetAcmeAccount, KeepAcmeAccount, OrderDetails, ReadOrderDetails,
+    AcmeAccount, ForgetAcmeAccount, KeepAcmeAccount, OrderDetails, ReadOrderDetails,
 };
 use upstreams::upstreams::api::CatalogId;
 
@@ -198,16 +198,7 @@ impl HttpClient for Authority {
     }
 }
 
-/// Whether all nodes know the commands and challenges of this release.
-pub(crate) fn is_finalized(client: &Client) -> bool {
-    client.router().roster().release() >= ATTEMPTS_SINCE
-}
-
-/// Reads what the catalog has only once the upgrade is finalized.
 pub(crate) async fn read_details(client: &Client) -> Result<OrderDetails, Failed> {
-    if !is_finalized(client) {
-        return Ok(OrderDetails::default());
-    }
     answered(ask(client, &CatalogId::ONLY, &ReadOrderDetails {}).await)
 }
 

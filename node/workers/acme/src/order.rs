@@ -18,7 +18,7 @@ use upstreams::certificates::api::{
 };
 use upstreams::upstreams::api::CatalogId;
 
-use crate::authority::{Authority, Failed, answered, is_finalized, read_details};
+use crate::authority::{Authority, Failed, answered, read_details};
 use crate::dns_hook;
 use crate::leaf::Leaf;
 
@@ -58,12 +58,10 @@ impl Orders {
         else {
             return Ok(());
         };
-        let mut challenges = self.challenges.clone();
-        challenges.retain(|it| *it != ChallengeType::Http01 || is_finalized(client));
 
         let mut attempt =
             Attempt { authority: self.authority.session(), host: host.clone(), record: None };
-        let outcome = Box::pin(attempt.order(keys, challenges)).await;
+        let outcome = Box::pin(attempt.order(keys, self.challenges.clone())).await;
         if let Some(value) = &attempt.record
             && let Err(error) = dns_hook::run(&settings.dns_hook, "cleanup", &host, value).await
         {
@@ -153,9 +151,6 @@ impl Attempt {
     ) -> Result<(), Failed> {
         let Authority { client, settings, .. } = &self.authority;
         let report = ReportOrder { host: self.host.clone(), progress };
-        if !is_finalized(client) {
-            return answered(call(client, &CatalogId::ONLY, &report).await);
-        }
         let (directory, retry_at) = (settings.directory.clone(), self.authority.retry_at());
         let attempt = OrderAttempt { directory, http_answer, retry_at };
         answered(call(client, &CatalogId::ONLY, &ReportAttempt { report, attempt }).await)

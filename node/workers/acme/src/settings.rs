@@ -84,7 +84,7 @@ impl Settings {
         Ok(settings)
     }
 
-    /// Whether the authority may hear of a host. An order of an earlier release has not accepted the terms of the default one.
+    /// Whether the authority may hear of a host. An older order has not accepted the terms of the default one.
     pub(crate) fn has_authority(&self, host: &str, details: &OrderDetails) -> bool {
         !self.directory.is_empty() && (!self.is_default || details.owners.contains_key(host))
     }

@@ -14,7 +14,7 @@ use upstreams::certificates::api::{
 };
 use upstreams::upstreams::api::CatalogId;
 
-use crate::authority::{Authority, Failed, answered, is_finalized};
+use crate::authority::{Authority, Failed, answered};
 use crate::inventory::{Inventory, State};
 use crate::leaf::Leaf;
 
@@ -55,7 +55,7 @@ impl Upkeep {
                 state.wanted.clone_from(&hosts);
                 state.revision
             });
-            let inputs = (hosts, revision, is_finalized(&self.authority.client));
+            let inputs = (hosts, revision);
             if done.as_ref() != Some(&inputs)
                 && let Ok(refused) = self.order_missing(&inputs.0).await
             {
@@ -68,8 +68,8 @@ impl Upkeep {
     /// Yields the hosts that the catalog refuses.
     async fn order_missing(&self, hosts: &BTreeSet<String>) -> Result<BTreeSet<String>, Failed> {
         let (client, mut refused) = (&self.authority.client, BTreeSet::new());
-        if hosts.is_empty() || !is_finalized(client) {
-            return Ok(hosts.clone());
+        if hosts.is_empty() {
+            return Ok(refused);
         }
         let known = answered(ask(client, &CatalogId::ONLY, &ListCertificates {}).await)?;
         for host in hosts {
@@ -97,7 +97,6 @@ impl Upkeep {
             state.hosts.iter().any(|it| settings.has_authority(&it.view.host, &state.details))
         };
         while !self.inventory.state.with(is_needed)
-            || !is_finalized(client)
             || call(client, &CatalogId::ONLY, &adopt).await.is_err()
         {
             sleep(POLL_PERIOD).await;
@@ -152,7 +151,7 @@ impl Upkeep {
     }
 }
 
-/// Whether the certificate of a route is missing, due by `soon`, or from an earlier release.
+/// Whether the certificate of a route is missing, due by `soon`, or so old that it has no owner.
 fn needs_order(host: &str, known: &[CertificateView], state: &State, soon: Time) -> bool {
     let find = |host: &str| known.iter().find(|it| it.host == host);
     if let Some(view) = find(host) {

@@ -1,5 +1,4 @@
-//! Backfill of what earlier releases did not record. After an upgrade is finalized, the leader of each shard scans its
-//! rows once.
+//! Backfill of what earlier releases did not record. The leader of each shard scans its rows once.
 //!
 //! - `part`: the task that finds shards to scan
 //! - `accounts`: adds accounts to the moderators' list

@@ -1,6 +1,5 @@
 //! The part that runs the backfill on the shards that its node leads.
 
-use base::released::RELEASE_5;
 use cluster::slots::ShardId;
 use config::{Config, SettingError};
 use entity::Release;
@@ -11,7 +10,6 @@ use operator::CredentialMigration;
 use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::led::{ScanError, on_activation};
-use social::posts::api::INDEX_SINCE;
 
 use crate::accounts::list_accounts;
 use crate::attachments::record_attachments;
@@ -19,9 +17,6 @@ use crate::credentials::move_acme_account;
 use crate::locks::announce_locks;
 use crate::posts::index_posts;
 use crate::topic::join_all_topic;
-
-/// The first release whose shards report their accounts and attachments.
-const RELEASE: Release = Release(3);
 
 /// Lists the accounts of earlier releases for moderators and broadcasts, records their attachments, indexes their posts,
 /// announces their locks, and moves their credentials.
@@ -42,12 +37,15 @@ impl Part for Backfill {
 }
 
 async fn watch(client: Client) {
-    let accounts = on_activation(&client, "backfill", RELEASE, |shard| backfill(&client, shard));
+    let accounts =
+        on_activation(&client, "backfill", Release::OLDEST, |shard| backfill(&client, shard));
     let posts =
-        on_activation(&client, "post index", INDEX_SINCE, |shard| index_posts(&client, shard));
-    let topic =
-        on_activation(&client, "topic all", RELEASE_5, |shard| join_all_topic(&client, shard));
-    let locks = on_activation(&client, "locks", RELEASE_5, |shard| announce_locks(&client, shard));
+        on_activation(&client, "post index", Release::OLDEST, |shard| index_posts(&client, shard));
+    let topic = on_activation(&client, "topic all", Release::NEWEST, |shard| {
+        join_all_topic(&client, shard)
+    });
+    let locks =
+        on_activation(&client, "locks", Release::NEWEST, |shard| announce_locks(&client, shard));
     join4(accounts, posts, topic, locks).await;
 }
 

@@ -27,7 +27,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::archive::{Archive, BLOBS_AT_ONCE, CHUNKS_AT_ONCE, append};
 use crate::chain::{Chain, Increment};
 use crate::chunker::{CHUNK_BYTES_MAX, Chunker};
-use crate::extras::{self, Extras};
+use crate::extras::Extras;
 use crate::manifest::{Manifest, ShardBackup};
 use crate::object::Object;
 use crate::problems::{LOG_PURGED, retry, store_missing, unavailable};
@@ -233,9 +233,7 @@ impl<'a> Capture<'a> {
         self.manifest.missing.sort_unstable();
         // Read last, because the application may have been finalized while the rows were copied.
         self.manifest.application.clone_from(&self.cx.client.router().roster().catalog);
-        if self.manifest.release >= extras::SINCE.0 {
-            self.manifest.extras = self.cx.extras.store(archive).await?;
-        }
+        self.manifest.extras = self.cx.extras.store(archive).await?;
         let objects = archive.put_manifest(&self.manifest).await?;
         let manifest = Some(Manifest { recipients: archive.recipients(), ..self.manifest });
         Ok(Increment { manifest, objects, damaged: Vec::new() })

@@ -222,8 +222,8 @@ pub(crate) async fn increments(
 }
 
 impl Increment {
-    /// Finds the objects of a backup of release 3 in its rows. It may never have copied a blob that is `doubtful`, or that
-    /// was deleted meanwhile: those count if they are there.
+    /// Finds the objects of a backup without an inventory in its rows. It may never have copied a blob that is `doubtful`,
+    /// or that was deleted meanwhile: those count if they are there.
     async fn derive(
         &mut self,
         archive: &Archive,

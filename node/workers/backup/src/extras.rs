@@ -11,18 +11,15 @@ use bytes::Bytes;
 use cluster::meta::Roster;
 use cluster::record::Write;
 use cluster::transport::NodeId;
+use entity::Problem;
 use entity::digest::hex;
 use entity::limits::ROW_BYTES_MAX;
-use entity::{Problem, Release};
 use serde::{Deserialize, Serialize};
 use serde_json::{Deserializer, Map, Value};
 
 use crate::archive::Archive;
 use crate::chunker::Chunker;
 use crate::problems::DAMAGED;
-
-/// The first release whose retention keeps the chunks of extras.
-pub(crate) const SINCE: Release = Release(4);
 
 /// The files of a data folder with alerting, and with entries of the audit log that wait for a quorum.
 const ALERTS: &str = "alerts.json";
@@ -111,10 +108,10 @@ impl Extras {
         Ok(names)
     }
 
-    /// Reads what [`Extras::store`] has written. A backup of release 3 has no such chunks.
+    /// Reads what [`Extras::store`] has written. Older backups have no such chunks.
     pub(crate) async fn load(archive: &Archive, chunks: &[String]) -> Result<Self, Problem> {
         if chunks.is_empty() {
-            let all = "alert rules, silences, receivers, weights, drains, pins and the region: backups of version 0.3 have none";
+            let all = "alert rules, silences, receivers, weights, drains, pins and the region: older backups have none";
             return Ok(Self { left_out: vec![all.to_owned()], ..Self::default() });
         }
         let mut json = Vec::new();

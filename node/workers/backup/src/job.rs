@@ -11,7 +11,6 @@ use cluster::meta::MetaKey;
 use cluster::meta::api::BackupError;
 use cluster::meta::api::{Describe, Description};
 use cluster::meta::backups::{BACKUP_LEASE, EndBackup, LeaseBackup};
-use cluster::meta::moves::is_finalized;
 use cluster::slots::META;
 use entity::{Id, Problem, Refusal, Time, data};
 use runtime::backup::export::Export;
@@ -24,7 +23,7 @@ use crate::capture::{Capture, Context, Pace};
 use crate::chain::Chain;
 use crate::extras::Extras;
 use crate::local;
-use crate::manifest::{INVENTORY_RELEASE, Manifest};
+use crate::manifest::Manifest;
 use crate::offline::summaries;
 use crate::problems::{
     INCOMPLETE, LOG_PURGED, RETENTION_FAILED, TARGET_FAILED, UNAVAILABLE, retry, unavailable,
@@ -119,14 +118,6 @@ pub(crate) struct Job<'a> {
 impl Job<'_> {
     pub(crate) async fn run(&self, cache: &mut TargetCache) -> Result<BackupReport, Problem> {
         let router = self.client.router();
-        let unfinalized = BackupError::NotFinalized.problem();
-        if !is_finalized(&router.roster().cluster) {
-            return Err(unfinalized);
-        }
-        if !self.settings.recipients.is_empty() && router.roster().release() < INVENTORY_RELEASE {
-            let why = "Backups can be encrypted once the upgrade is finalized. Run `roost finalize`, or remove `recipients` until then.";
-            return Err(unfinalized.class.because(why));
-        }
         if let Some(why) = router.lost_quorum(META..) {
             return Err(UNAVAILABLE.because(why));
         }

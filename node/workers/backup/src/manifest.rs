@@ -6,13 +6,10 @@ use blob_store::BlobName;
 use cluster::backup::Position;
 use cluster::slots::ShardId;
 use entity::application::Catalog;
-use entity::{Id, Release, Time};
+use entity::{Id, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::object::Inventory;
-
-/// The first release that has inventories, encryption and scheduled verification.
-pub(crate) const INVENTORY_RELEASE: Release = Release(4);
 
 /// What one backup adds to its chain. The first of a chain has a snapshot of each shard; the others continue its logs.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -42,7 +39,7 @@ pub(crate) struct Manifest {
     /// Bytes of the snapshots of its chain, and of its log so far.
     pub(crate) snapshot_bytes: u64,
     pub(crate) log_bytes: u64,
-    /// The chunks of its [`Extras`](crate::extras::Extras). Release 3 has none.
+    /// The chunks of its [`Extras`](crate::extras::Extras). Older manifests have none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) extras: Vec<String>,
     /// The identity of its cluster. The archive sets this field and those below.
@@ -51,7 +48,7 @@ pub(crate) struct Manifest {
     /// The labels of the keys that its chain is encrypted to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) recipients: Vec<String>,
-    /// Its chunks and blobs, as far as they fit one page. Release 3 has none.
+    /// Its chunks and blobs, as far as they fit one page. Older manifests have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) inventory: Option<Inventory>,
     /// How many further pages there are.

@@ -40,7 +40,7 @@ pub(crate) enum Object {
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(crate) struct Stamp(pub(crate) u32);
 
-/// Objects, with the stamps that they had when they were read back. Release 3 has recorded no stamps.
+/// Objects, with the stamps that they had when they were read back. Older backups have recorded no stamps.
 pub(crate) type Inventory = BTreeMap<Object, Option<Stamp>>;
 
 impl Object {

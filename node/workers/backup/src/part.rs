@@ -28,7 +28,6 @@ use crate::archive::Archive;
 use crate::capture::Pace;
 use crate::job::{BackupReport, Job, Occasion, StartBackup, TargetCache};
 use crate::local;
-use crate::manifest::INVENTORY_RELEASE;
 use crate::settings::{SECTION, Settings, check_target};
 use crate::thread::run_apart;
 use crate::verification::{Damage, verify};
@@ -38,7 +37,7 @@ use crate::warnings::{
 
 const PATH: &str = "/v1/operator/backups";
 
-/// The service by which nodes tell each other their [`BackupSchedule`]. Nodes of release 3 use it too.
+/// The service by which nodes tell each other their [`BackupSchedule`].
 const SCHEDULES: &str = "backup.schedule";
 
 /// The service by which they tell each other their [`NodeFindings`].
@@ -427,8 +426,7 @@ impl Backups {
         let Settings { target, verify_every_seconds, mib_per_second, .. } = &self.settings;
         let (client, period) = (&self.client, seconds(*verify_every_seconds));
         let is_due = |last: Option<Time>| last.is_none_or(|it| client.now().since(it) >= period);
-        let is_on = !period.is_zero() && client.router().roster().release() >= INVENTORY_RELEASE;
-        if !is_on || !is_due(self.state.with(|it| it.verified)) {
+        if period.is_zero() || !is_due(self.state.with(|it| it.verified)) {
             return Ok(());
         }
         let archive = Archive::read(&self.settings.place(target), None)?;

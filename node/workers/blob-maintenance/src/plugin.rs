@@ -17,11 +17,10 @@ pub fn plugin() -> Plugin {
         .command("blobs", about, Blobs::run)
 }
 
-/// Development clusters of release 2 have a shared folder, and those of release 1 need one until they are finalized.
+/// Older development clusters have their blobs in a shared folder.
 fn keep_shared_folder(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
-    let has = |path: &str| cluster.data.join(path).exists();
-    let is_old = has("blobs") || (has("n1/log") && !has("n1/blobs"));
-    if is_old && !blobs::Settings::read(cluster.config)?.place.is_set() {
+    if cluster.data.join("blobs").exists() && !blobs::Settings::read(cluster.config)?.place.is_set()
+    {
         let place = toml::Value::String(cluster.data.join("blobs").display().to_string());
         for variables in &mut cluster.variables {
             variables.push(["ROOST_BLOBS".to_owned(), format!("{{place = {place}}}")]);

@@ -12,7 +12,6 @@ use blobs::switch::{Route, Side, Switch};
 use blobs::{BlobName, BlobStore, ObjectClient, Settings};
 use boot::assembly::die;
 use cluster::meta::api::{BlobStores, SetBlobStores};
-use cluster::meta::moves::is_finalized;
 use entity::Id;
 use files::objects::api::{BlobStoreId, ReadStore, RegisterStore};
 use futures::TryStreamExt;
@@ -143,7 +142,7 @@ impl Stores {
         if let Some(cold) = self.objects.store().cold() {
             self.check_unused(&cold.store, "cold_place").await?;
         }
-        let is_replicated = !self.settings.place.is_set() && is_finalized(&roster.cluster);
+        let is_replicated = !self.settings.place.is_set();
         // A full disk refuses the command, and a node that does not know its store cannot remove blobs.
         let first = if let Some(first) = self.registered().await? {
             first
@@ -185,7 +184,7 @@ impl Stores {
         let place = self.switch.store(Side::Place);
         if !is_known {
             let why = format!(
-                "blob_store_not_shared: {place} is not the blob store that the other nodes use. Set `place` in the section [blobs] as they have it; if they have none, run `roost finalize`."
+                "blob_store_not_shared: {place} is not the blob store that the other nodes use. Set `place` in the section [blobs] as they have it."
             );
             if self.settings.place.is_set() {
                 die(&why);
@@ -217,8 +216,8 @@ impl Stores {
     async fn go_on(&self, stores: BlobStores, place: Id) -> Result<(), String> {
         let roster = self.client().router().roster();
         let is_own_folder = stores.current == place && !self.settings.place.is_set();
-        if is_own_folder && roster.blob_stores.is_none() && is_finalized(&roster.cluster) {
-            tracing::info!("moving the blobs of release 2 to the disks of the nodes");
+        if is_own_folder && roster.blob_stores.is_none() {
+            tracing::info!("moving the blobs of the data folder to the disks of the nodes");
             return self.record(None, BlobStores { current: NODES, previous: Some(place) }).await;
         }
         if stores.previous.is_some() && self.move_some(stores).await? {

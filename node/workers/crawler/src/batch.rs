@@ -9,9 +9,9 @@ use std::time::Duration;
 use blobs::ObjectClient;
 use crawler::crawls::api::{
     BatchPage, BatchView, CrawlId, CrawlJob, CrawlSettings, CrawlState, EndBatch, Fetched,
-    HostFailure, HostName, NOTE_BYTES_MAX, PageNote, PageOutcome, PageText, RELEASE_4, ReadBatch,
-    ReadCrawl, ReadCrawlSettings, SteerCrawl, StoreNotes, StoreTextPart, StoreTexts,
-    TEXT_PART_BYTES_MAX, Validators,
+    HostFailure, HostName, NOTE_BYTES_MAX, PageNote, PageOutcome, PageText, ReadBatch, ReadCrawl,
+    ReadCrawlSettings, SteerCrawl, StoreNotes, StoreTextPart, StoreTexts, TEXT_PART_BYTES_MAX,
+    Validators,
 };
 use entity::{Command, Id, Kind, Query};
 use http::header::{IF_MODIFIED_SINCE, IF_NONE_MATCH, RETRY_AFTER};
@@ -129,7 +129,7 @@ impl Batch<'_> {
         let cut_links = self.links.cut_links();
         self.links.deliver(self.client, Some(self.host)).await?;
         store_texts(self.client, self.host, batch, self.texts).await?;
-        if !self.notes.is_empty() && is_finalized(self.client) {
+        if !self.notes.is_empty() {
             let note = |(page, sentences): (Id, Vec<String>)| {
                 let mut text = sentences.join(" ");
                 text.truncate(text.floor_char_boundary(NOTE_BYTES_MAX));
@@ -217,7 +217,7 @@ impl Batch<'_> {
     }
 }
 
-/// Stores short texts together, and long ones in parts. Release 3 has room only for the first part.
+/// Stores short texts together, and long ones in parts.
 async fn store_texts(
     client: &Client,
     host: &HostName,
@@ -227,7 +227,7 @@ async fn store_texts(
     let mut short = Vec::new();
     for mut page in pages {
         let tail = page.text.split_off(page.text.floor_char_boundary(TEXT_PART_BYTES_MAX));
-        if tail.is_empty() || !is_finalized(client) {
+        if tail.is_empty() {
             short.push(page);
             continue;
         }
@@ -248,10 +248,6 @@ async fn store_texts(
         call(client, host, &StoreTexts { batch, texts }).await?;
     }
     Ok(())
-}
-
-fn is_finalized(client: &Client) -> bool {
-    client.router().roster().release() >= RELEASE_4
 }
 
 async fn pause_crawl(client: &Client, crawl: CrawlId, reason: &str) -> Result<(), Failure> {

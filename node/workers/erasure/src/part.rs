@@ -9,7 +9,7 @@ use base::jobs::api::{Enqueue, JobId, NewJob, QueueId, Start};
 use config::{Config, SettingError};
 use entity::digest::sha256;
 use entity::event::Commands;
-use entity::{Id, Release, Service};
+use entity::{Id, Service};
 use gateway::Plugin;
 use gateway::part::{Mount, OpenError, Part};
 use job_runner::{Failure, Job, Worker};
@@ -23,9 +23,6 @@ use crate::texts;
 
 /// A payload in this queue is the id of an account.
 const QUEUE: &str = "accounts.erasures";
-
-/// The first release whose shards erase events.
-const SINCE: Release = Release(4);
 
 /// Most accounts of one sweep. Their ids fit into a command.
 const ACCOUNTS_MAX: u16 = 1_000;
@@ -94,9 +91,6 @@ struct Eraser {
 
 impl Eraser {
     async fn run(self: Arc<Self>, job: Job) -> Result<(), Failure> {
-        if self.client.router().roster().release() < SINCE {
-            return Err(Failure::retry("the erasure waits for `roost finalize`"));
-        }
         let user: UserId = job.read()?;
         self.waiting.with(|it| it.insert(job.id, user));
         let mut next_sweep = self.next_sweep.lock().await;

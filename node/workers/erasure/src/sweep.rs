@@ -7,7 +7,6 @@ use base::accounts::api::UserId;
 use base::erasure::{Erasure, TextSource, sources_of, user_of};
 use base::jobs::api::{CancelJob, ListJobs, ListedJobs, PartitionId, ReadJob};
 use base::page::PageLimit;
-use base::released::RELEASE_5;
 use bytes::Bytes;
 use cluster::events::{EraseEvents, ReadEvents};
 use cluster::operator::{DeadLetterView, Discard, ListDeadLetters};
@@ -210,7 +209,7 @@ impl<'a> Sweep<'a> {
             let json = Bytes::from(serde_json::to_vec(some).expect("it is plain data"));
             let answers = node.rpc().ask_all(FORGET_CALLS, |_| json.clone(), FORGET_TIMEOUT).await;
             if answers.iter().any(|(id, it)| it.is_none() && node.silence(*id).is_none())
-                && self.client.router().roster().release() >= RELEASE_5
+                && self.client.router().roster().release().is_finalized()
             {
                 return Err(NODE_SILENT.because("A node has not forgotten its calls of functions."));
             }

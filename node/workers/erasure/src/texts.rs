@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base::erasure::{TextSource, deleted_by};
-use base::released::RELEASE_5;
 use cluster::events::{EventView, EventsKeptHours, ListConsumers, ReadEvents};
 use cluster::slots::ShardId;
 use entity::{Id, Offset, Problem, Time};
@@ -55,7 +54,7 @@ pub(crate) async fn erase(client: Client) {
     loop {
         context.tick(PERIOD).await;
         let is_leader = led::shards(&client).contains(&ShardId(0));
-        if !is_leader || client.router().roster().release() < RELEASE_5 {
+        if !is_leader || !client.router().roster().release().is_finalized() {
             continue;
         }
         let began = Instant::now();

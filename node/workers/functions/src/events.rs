@@ -8,7 +8,6 @@ use base::erasure::user_of;
 use base::jobs::api::{
     ENQUEUED_MAX, Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PartitionId, Unique,
 };
-use base::released::RELEASE_5;
 use cluster::events::{ERASED_NAME, EventView, ReadEvents};
 use cluster::slots::ShardId;
 use entity::{Id, Offset, Problem, Time};
@@ -39,7 +38,7 @@ const LATE_AFTER: Duration = Duration::from_secs(5);
 
 /// The payload of a job whose event is too large to be in it.
 ///
-/// It has no field `function`, so that a node of an earlier version does not take it for the call of a schedule.
+/// It has no field `function`, so that it is not taken for the call of a schedule.
 #[derive(Deserialize, Serialize)]
 struct EventReference {
     subscriber: String,
@@ -99,10 +98,6 @@ pub(crate) async fn consume(client: Client) {
         if !period.is_zero() {
             client.router().peers().context().tick(period).await;
         }
-        // Nodes of release 2 have no functions.
-        if client.router().roster().release() < entity::Release(3) {
-            continue;
-        }
         // The cache would have the shard polled more often than this.
         let Ok(list) = reply(ask(&client, &CatalogId::ONLY, &ListFunctions {}).await) else {
             period = period.max(PERIOD);
@@ -137,7 +132,7 @@ pub(crate) async fn consume(client: Client) {
 async fn deliver(client: &Client, shard: ShardId, events: Vec<EventView>) -> Result<(), Problem> {
     // Asked again: a subscription that was made meanwhile must not miss these.
     let list = reply(ask(client, &CatalogId::ONLY, &ListFunctions {}).await)?;
-    let is_finalized = client.router().roster().release() >= RELEASE_5;
+    let is_finalized = client.router().roster().release().is_finalized();
     let jobs = events.iter().flat_map(|it| jobs(shard, it, &list.functions, is_finalized));
     enqueue(client, jobs.collect()).await
 }

@@ -7,7 +7,7 @@ use base::page::PageLimit;
 use base::waiting::poll;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use entity::{Operating, Operation, Refusal, Release, Stop};
+use entity::{Operating, Operation, Refusal, Stop};
 use futures::future::try_join_all;
 use isolate::{BODY_BYTES_MAX, HostReply, ListedKey, METADATA_BYTES_MAX};
 use keys::stores::api::{
@@ -20,15 +20,12 @@ use resp::request::Call;
 
 use crate::runner::Runner;
 
-/// What the line with the metadata begins with. It is not UTF-8, and its digits are random, so no value of an earlier release or
+/// What the line with the metadata begins with. It is not UTF-8, and its digits are random, so no older value and none of
 /// another client begins like it.
 const MARK: &[u8] = b"\xffmetadata:9c41e7b05d2a86f3 ";
 
 /// Longest line with metadata.
 const LINE_BYTES_MAX: usize = MARK.len() + METADATA_BYTES_MAX + 1;
-
-/// Nodes of an earlier release would take the metadata for a part of the value.
-const METADATA_RELEASE: Release = Release(4);
 
 /// Chunks that are written or read at once.
 const CHUNKS_AT_ONCE: usize = 4;
@@ -61,9 +58,6 @@ impl Namespace<'_> {
         ttl_seconds: Option<u64>,
     ) -> Result<(), String> {
         if metadata.is_some() || value.starts_with(MARK) {
-            if self.runner.gateway.client.router().roster().release() < METADATA_RELEASE {
-                return Err("metadata is not supported until `roost finalize` has run".to_owned());
-            }
             value = [MARK, metadata.unwrap_or_default().as_bytes(), b"\n", &value].concat();
         }
         if key.len() + value.len() > CHANGE_BYTES_MAX {

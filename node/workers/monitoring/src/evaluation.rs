@@ -148,7 +148,7 @@ fn has_majority(peers: &[Peer<Report>]) -> bool {
 }
 
 fn is_up(peer: &Peer<Report>) -> bool {
-    peer.is_older || readings(peer).is_some()
+    readings(peer).is_some()
 }
 
 /// The values of a rule on a metric; none if a node that is up, or that it names, has a part in all of them and has not given it.
@@ -232,7 +232,7 @@ mod tests {
     use crate::rule::BUILT_IN;
     use crate::samples::Samples;
 
-    /// Nodes by letters: `.` is well, `x` down, `e` evacuated and down, `o` of an older release, `f` has a full disk, `s` a
+    /// Nodes by letters: `.` is well, `x` down, `e` evacuated and down, `f` has a full disk, `s` a
     /// stalled one, `m` sees no majority, `l` knows of a shard that it does not lead, and `d` has dead letters in
     /// very many shards.
     fn peers(letters: &str) -> Vec<Peer<Report>> {
@@ -253,9 +253,9 @@ mod tests {
             all.insert(rule.to_owned(), rows);
             let mut report = Report::default();
             report.readings = Some(all);
-            let answer = (!"xeo".contains(letter)).then_some(report);
-            let (is_older, is_evacuated) = (letter == 'o', letter == 'e');
-            Peer { node: NodeId(number), name, is_older, is_evacuated, answer }
+            let answer = (!"xe".contains(letter)).then_some(report);
+            let is_evacuated = letter == 'e';
+            Peer { node: NodeId(number), name, is_evacuated, answer }
         });
         peers.collect()
     }
@@ -282,7 +282,7 @@ mod tests {
 
     #[test]
     fn nodes_that_do_not_answer_neither_cause_nor_end_other_alerts() {
-        let cases: [(&str, &[&str]); 14] = [
+        let cases: [(&str, &[&str]); 13] = [
             ("...", &[]),
             ("..x", &["NodeDown n3"]),
             ("..x ...", &[]),
@@ -294,7 +294,6 @@ mod tests {
             ("..x mxx", &["NodeDown n3", "QuorumLost n1"]),
             ("mxx ..x", &["NodeDown n3"]),
             ("llx", &["NodeDown n3", "ShardLeaderless 0"]),
-            ("flo", &["StorageFull n1"]),
             ("fe", &["NodeDown n2", "StorageFull n1"]),
             ("fxe", &[]),
         ];

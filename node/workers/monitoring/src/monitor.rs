@@ -8,8 +8,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::transport::NodeId;
-use entity::Release;
-use entity::sealing::SEALED_SINCE;
 use futures::future::ready;
 use gateway::Gateway;
 use gateway::part::Mount;
@@ -54,9 +52,6 @@ const STALE_AFTER: Duration = Duration::from_secs(45);
 /// intervals of an SDK's exporter.
 const WARM_UP_INTERVALS: u32 = 8;
 
-/// The first release whose nodes have this part.
-const RELEASE: Release = Release(3);
-
 /// What the tasks and routes of this part share.
 pub(crate) struct Monitor {
     pub(crate) gateway: Arc<Gateway>,
@@ -82,8 +77,6 @@ pub(crate) struct Monitor {
 pub(crate) struct Peer<T> {
     pub(crate) node: NodeId,
     pub(crate) name: String,
-    /// Whether it runs, in a release without this part.
-    pub(crate) is_older: bool,
     /// Whether its drain is complete. It does not count towards a majority.
     pub(crate) is_evacuated: bool,
     pub(crate) answer: Option<T>,
@@ -174,11 +167,10 @@ impl Monitor {
         );
     }
 
-    /// Gets the state of the others and stores it sealed, after a start or a finalized upgrade: a backup may come before
-    /// the next evaluation.
+    /// Gets the state of the others and stores it sealed, after a start: a backup may come before the next evaluation.
     async fn catch_up(&self) {
         let mut rosters = self.client().router().rosters();
-        if rosters.wait_for(|it| it.release() >= SEALED_SINCE).await.is_ok() {
+        if rosters.wait_for(|it| !it.nodes.is_empty()).await.is_ok() {
             self.exchange().await;
             self.exchange().await;
         }
@@ -263,10 +255,8 @@ impl Monitor {
         let mut answers = rpc.ask_all(service, |_| body.clone(), ANSWER_TIMEOUT).await;
         let peers = roster.nodes.iter().map(|(&node, record)| {
             let answer = answers.remove(&node).and_then(|it| serde_json::from_slice(&it?).ok());
-            let is_running = self.client().node().silence(node).is_none();
-            let is_older = answer.is_none() && is_running && record.release < RELEASE.0;
             let is_evacuated = roster.is_evacuated(node);
-            Peer { node, name: record.name.clone(), is_older, is_evacuated, answer }
+            Peer { node, name: record.name.clone(), is_evacuated, answer }
         });
         peers.collect()
     }

@@ -121,12 +121,6 @@ impl AlertReceiver {
         Ok(self)
     }
 
-    /// Whether nodes of release 3 would refuse or misread it.
-    pub(crate) fn needs_release_4(&self) -> bool {
-        let released = Self { severity_min: self.severity_min, ..self.target() };
-        *self != released || self.url().is_some_and(|it| it.authority().contains('@'))
-    }
-
     /// A receiver with the same target, and defaults otherwise.
     fn target(&self) -> Self {
         Self { webhook: self.webhook.clone(), address: self.address.clone(), ..Self::default() }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::response::Response;
 use config::nearest::nearest;
 use entity::route::Access;
-use entity::{Method, Permission, Problem, ProblemClass, Release};
+use entity::{Method, Permission, Problem, ProblemClass};
 use gateway::action::{Action, Nothing};
 use gateway::page::Page;
 use gateway::part::Mount;
@@ -20,7 +20,7 @@ use crate::catalog;
 use crate::group::Notification;
 use crate::monitor::Monitor;
 use crate::receiver::AlertReceiver;
-use crate::rule::{AlertRule, BUILT_IN, has_negation, is_name};
+use crate::rule::{AlertRule, BUILT_IN, is_name};
 use crate::state::{AlertSilence, State, Table};
 
 /// Most rules of operators, most silences, and most receivers. All nodes exchange all of them.
@@ -282,22 +282,12 @@ async fn send_test(monitor: Arc<Monitor>, name: String) -> Result<AlertSent, Pro
     sent.map(|()| AlertSent {}).map_err(|why| NOT_SENT.because(format!("Not sent: {why}.")))
 }
 
-fn is_finalized(monitor: &Monitor) -> bool {
-    monitor.client().router().roster().release() >= Release(4)
-}
-
 impl Entry for AlertRule {
     fn table(state: &mut State) -> &mut Table<Self> {
         &mut state.rules
     }
 
-    fn checked(self, monitor: &Monitor) -> Result<Self, String> {
-        if self.needs_release_4() && !is_finalized(monitor) {
-            return Err(
-                "Received metrics, negative matchers, `labels` and `absent` need `roost finalize`."
-                    .to_owned(),
-            );
-        }
+    fn checked(self, _: &Monitor) -> Result<Self, String> {
         self.check().map(|()| self)
     }
 
@@ -313,9 +303,6 @@ impl Entry for AlertSilence {
     }
 
     fn checked(self, monitor: &Monitor) -> Result<Self, String> {
-        if has_negation(&self.matchers) && !is_finalized(monitor) {
-            return Err("Negative matchers need `roost finalize`.".to_owned());
-        }
         self.check(monitor.client().now()).map(|()| self)
     }
 }
@@ -326,10 +313,6 @@ impl Entry for AlertReceiver {
     }
 
     fn checked(self, monitor: &Monitor) -> Result<Self, String> {
-        if self.needs_release_4() && !is_finalized(monitor) {
-            let why = "Until `roost finalize` a receiver has only `address`, `severity_min`, and `webhook` without a user.";
-            return Err(why.to_owned());
-        }
         self.normalized(&monitor.notifier.senders)
     }
 }

@@ -198,12 +198,6 @@ impl AlertRule {
             || (self.absent.is_none() && self.metric.as_ref().is_some_and(is_gauge))
     }
 
-    /// Whether nodes of release 3 would refuse or misread it.
-    pub(crate) fn needs_release_4(&self) -> bool {
-        let is_new = |it: &MetricQuery| it.is_received() || has_negation(&it.matchers);
-        self.metric.as_ref().is_some_and(is_new) || self.absent.is_some() || !self.labels.is_empty()
-    }
-
     /// Its condition for Prometheus; none for a rule on logs.
     pub(crate) fn expression(&self) -> Option<String> {
         let MetricQuery { name, matchers, increase_seconds, quantile, by, aggregate } =
@@ -384,11 +378,6 @@ impl Matchers {
 /// Whether a label has a matcher, negated or not.
 pub(crate) fn has_matcher(patterns: &Labels, label: &str) -> bool {
     patterns.keys().any(|it| label_of(it) == label)
-}
-
-/// Whether a matcher is negated. Nodes of release 3 cannot compile those.
-pub(crate) fn has_negation(patterns: &Labels) -> bool {
-    patterns.keys().any(|it| it.ends_with('!'))
 }
 
 fn label_of(matcher: &str) -> &str {

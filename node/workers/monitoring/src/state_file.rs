@@ -5,7 +5,6 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use entity::sealing::SEALED_SINCE;
 use runtime::client::Client;
 use serde_json::Deserializer;
 
@@ -16,7 +15,7 @@ pub(crate) struct StateFile {
     path: PathBuf,
     client: Client,
     pub(crate) stored: State,
-    /// As it is on the disk. A finalized upgrade and a new sealing key change only this.
+    /// As it is on the disk. A new sealing key changes only this.
     written: State,
 }
 
@@ -45,12 +44,8 @@ impl StateFile {
     pub(crate) fn store(&mut self, mut state: State) -> io::Result<()> {
         state.merge(self.stored.clone());
         let mut written = state.clone();
-        // After a start, the roster may show an earlier release for a moment.
-        let was_sealed = self.written.receivers.iter().any(|it| it.1.is_locked());
-        if was_sealed || self.client.router().roster().release() >= SEALED_SINCE {
-            let sealer = &self.client.node().registry().settings.sealer;
-            written.receivers.values_mut().for_each(|it| it.seal(sealer));
-        }
+        let sealer = &self.client.node().registry().settings.sealer;
+        written.receivers.values_mut().for_each(|it| it.seal(sealer));
         if written != self.written {
             let (new, mut options) = (self.path.with_extension("new"), File::options());
             let mut file =

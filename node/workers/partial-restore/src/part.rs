@@ -9,9 +9,8 @@ use backup::{Archive, Moment, Settings, check_target, run_apart};
 use base::accounts::api::HandleName;
 use blobs::ObjectClient;
 use boot::secret::Secret;
-use cluster::meta::api::BackupError;
 use config::{Config, SettingError};
-use entity::{Method, Permission, Problem, ProblemClass, Refusal, Release, Time, data};
+use entity::{Method, Permission, Problem, ProblemClass, Time, data};
 use files::objects::api::is_service_bucket;
 use gateway::action::{Action, Nothing};
 use gateway::part::{Mount, OpenError, Part};
@@ -26,9 +25,6 @@ const PATH: &str = "/v1/operator/restores";
 
 /// The scratch folder, within the data folder.
 const FOLDER: &str = "restore";
-
-/// The first release whose nodes import stores and buckets.
-const SINCE: Release = Release(4);
 
 const RUNNING: ProblemClass = ProblemClass { status: 409, code: "restore_running" };
 
@@ -116,7 +112,7 @@ impl Part for PartialRestore {
         });
         restores.clear().map_err(|it| OpenError::Io(restores.folder.display().to_string(), it))?;
 
-        let problems = &[RUNNING, BackupError::NotFinalized.problem().class];
+        let problems = &[RUNNING];
         let action = |name, method, summary| Action { name, method, path: PATH, summary, problems };
         let permission = Permission::ALL.naming(&["target", "store", "bucket", "account", "name"]);
         node.permit(permission, &["ReadRestore", "StartRestore"]);
@@ -154,9 +150,6 @@ impl StartRestore {
 impl Restores {
     fn start(self: &Arc<Self>, order: StartRestore) -> Result<RestoreView, Problem> {
         let source = order.source().map_err(|why| INVALID_INPUT.because(why))?;
-        if self.objects.client().router().roster().release() < SINCE {
-            return Err(BackupError::NotFinalized.problem());
-        }
         let (is_new, view) = self.state.with(|(running, view)| match running {
             Some(running) if *running == order => Ok((false, view.clone())),
             Some(_) => Err(RUNNING.because("This node is restoring something else. Wait for it.")),

@@ -35,9 +35,6 @@ const RECREATION_PAUSE: Duration = Duration::from_secs(3);
 /// More checkpoints than there can be shards.
 const CHECKPOINTS_MAX: usize = 2_000;
 
-/// The first release that notes in an index which cluster it belongs to.
-const OWNED_SINCE: u16 = 4;
-
 pub(crate) struct ExternalIndex {
     engine: Connection,
     writer: BulkWriter,
@@ -77,7 +74,7 @@ impl ExternalIndex {
             cluster: format!("{}/{:x}", cluster.name, cluster.incarnation),
             disks: roster.nodes.values().map(|it| it.disk.to_string().into()).collect(),
             own_disk: roster.nodes.get(&me).map(|it| it.disk.to_string().into()),
-            may_adopt: cluster.incarnation == 1 || cluster.release < OWNED_SINCE,
+            may_adopt: cluster.incarnation == 1,
         })
     }
 

@@ -175,8 +175,6 @@ async fn search(
             return Err(INVALID_INPUT.because("Send `cursor` or `after`, not both."));
         }
     };
-    // Nodes of release 3 know neither parts of words nor negation.
-    found.records.retain(|it| filter.matches(it, &it.resource));
     if signal == Signal::Traces {
         drop_repeats(&mut found.records);
     }

@@ -205,7 +205,7 @@ impl Bucket<'_> {
         metadata: Vec<TextPair>,
         condition: Condition,
     ) -> Result<(), Problem> {
-        if !self.running.is_finalized() || key.starts_with("reports/") {
+        if key.starts_with("reports/") {
             return self.write(key, table, metadata, condition).await;
         }
         let new = format!("{}_{}.parquet", stem(key), self.objects.id());

@@ -64,9 +64,6 @@ async fn request_erasure(running: Arc<Running>, person: String) -> Result<Wareho
     if !(1..=NAME_BYTES_MAX).contains(&person.len()) {
         return Err(INVALID_INPUT.because(format!("An id has 1 to {NAME_BYTES_MAX} bytes.")));
     }
-    if !running.is_finalized() {
-        return Err(WarehouseError::NotFinalized.problem());
-    }
     let event = Event::of_node(running.objects.id(), 0, ERASURE, "{}".to_owned());
     running.intake.store(vec![Event { user_id: Some(person), ..event }.into()]).await?;
     running.view().await

@@ -53,7 +53,7 @@ impl Links {
         }
     }
 
-    /// A text that changes with the persons of a query. It is `0` for SQL without persons, as for all results of release 3.
+    /// A text that changes with the persons of a query. It is `0` for SQL without persons, as for older stored results.
     pub(crate) fn version(&self, query: &Query<'_>) -> String {
         match self {
             Self::Files => written(query.files.iter().filter(|it| it.has_links())).to_string(),

@@ -27,7 +27,7 @@ const READ_AT_ONCE: usize = 4;
 /// The note of a file that takes no more events, also after rows were erased from it.
 const FULL: &str = "full";
 
-/// The object that says that the events of earlier releases were searched for links. Engines skip such a name.
+/// The object that says that older events were searched for links. Engines skip such a name.
 const LINKED: &str = "identities/_SUCCESS";
 
 /// New rows of a folder, by their ids, each with its place in the order of arrival.
@@ -90,13 +90,11 @@ async fn load_batches(running: &Running, settings: &WarehouseSettings) -> Result
     for (day, rows) in days {
         append(running, &bucket, &format!("events/day={day}/"), Table::new(COLUMNS, rows)).await?;
     }
-    if running.is_finalized() {
-        link_stored_events(running, &bucket).await?;
-        let has_erasure = links.iter().any(|it| identity::is_erasure(it));
-        append(running, &bucket, identity::FOLDER, Table::new(identity::COLUMNS, links)).await?;
-        if has_erasure {
-            running.call(&WarehouseId::ONLY, &RequestUpkeep {}).await?;
-        }
+    link_stored_events(running, &bucket).await?;
+    let has_erasure = links.iter().any(|it| identity::is_erasure(it));
+    append(running, &bucket, identity::FOLDER, Table::new(identity::COLUMNS, links)).await?;
+    if has_erasure {
+        running.call(&WarehouseId::ONLY, &RequestUpkeep {}).await?;
     }
     running.refresh.with(|it| it.note(kinds));
     batches.delete(keys[..taken].to_vec()).await?;
@@ -178,9 +176,6 @@ pub(crate) async fn append(
     // Each load takes a number, and all of them begin with a zero. The folders of links and handles are used for years.
     let digits: usize = if folder.starts_with("events/") { 6 } else { 11 };
     let (key, notes) = (|it: u32| format!("{folder}{it:0digits$}.parquet"), Vec::from_iter(full));
-    if !running.is_finalized() {
-        return bucket.write(&key(number), table, notes, condition).await;
-    }
     let put =
         bucket.upload(&key(number + u32::from(old.is_some())), table, notes, condition).await?;
     bucket.supersede(put, old, Some(format!("{folder}0"))).await

@@ -9,7 +9,7 @@ use std::time::Duration;
 use base::zone::Zone;
 use blobs::ObjectClient;
 use config::{Config, Section, SettingError};
-use entity::{Command, Kind, Problem, ProblemClass, Query, Refusal, Release};
+use entity::{Command, Kind, Problem, ProblemClass, Query, Refusal};
 use gateway::part::{Mount, OpenError, Part};
 use job_runner::Worker;
 use prometheus::{IntCounter, IntCounterVec, Opts};
@@ -19,8 +19,8 @@ use tasks::Shared;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use warehouse::warehouse::api::{
-    PERSONS_RELEASE, ReadReportZone, ReadWarehouse, WarehouseError, WarehouseId, WarehouseSettings,
-    WarehouseView, reports_queue,
+    ReadReportZone, ReadWarehouse, WarehouseError, WarehouseId, WarehouseSettings, WarehouseView,
+    reports_queue,
 };
 
 use crate::engine::Engine;
@@ -170,13 +170,10 @@ impl Running {
                 if next == Next::Later {
                     running.client().router().peers().context().tick(POLL_INTERVAL).await;
                 }
-                // Nodes of release 2 have no warehouse.
-                let is_known = running.client().router().roster().release() >= Release(3);
                 // The cache would have the shard polled more often than this.
-                let asking = running.ask(&WarehouseId::ONLY, &ReadWarehouse {});
-                let view = if is_known { asking.await.ok() } else { None };
+                let view = running.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await;
                 let was_urged = std::mem::replace(&mut next, Next::Later) == Next::Now;
-                let Some(view) = view else { continue };
+                let Ok(view) = view else { continue };
                 let is_on = view.settings.is_some();
                 on_since = is_on.then(|| on_since.unwrap_or_else(Instant::now));
                 let is_new = on_since.is_some_and(|it| it.elapsed() < WARM_UP);
@@ -213,16 +210,8 @@ impl Running {
         Ok(view)
     }
 
-    /// Whether the cluster is finalized at [`PERSONS_RELEASE`].
-    pub(crate) fn is_finalized(&self) -> bool {
-        self.client().router().roster().release() >= PERSONS_RELEASE
-    }
-
     /// The time zone of queries and reports.
     pub(crate) async fn zone(&self) -> Result<Zone, Problem> {
-        if !self.is_finalized() {
-            return Ok(Zone::default());
-        }
         Ok(self.ask(&WarehouseId::ONLY, &ReadReportZone {}).await?.zone)
     }
 

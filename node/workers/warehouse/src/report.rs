@@ -65,7 +65,7 @@ pub(crate) async fn run(running: Arc<Running>, job: Job) -> Result<(), Failure> 
 async fn update(running: &Running, report: &SetSqlReport) -> Result<(), Problem> {
     let settings = running.settings().await?;
     let computed = Box::pin(compute(running, &settings, report)).await;
-    results::publish(running, &running.bucket(&settings), &format!("{}/", report.name)).await?;
+    results::publish(&running.bucket(&settings), &format!("{}/", report.name)).await?;
     computed
 }
 

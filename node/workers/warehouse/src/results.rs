@@ -8,7 +8,6 @@ use entity::Problem;
 use files::objects::api::{Condition, ListedObject};
 
 use crate::bucket::Bucket;
-use crate::part::Running;
 
 /// Digits in the name of a copy. The first one is a zero.
 const NAME_DIGITS: usize = 20;
@@ -17,19 +16,13 @@ const NAME_DIGITS: usize = 20;
 const PASSES_MAX: usize = 4;
 
 /// Brings the copies up to date: those of one report if `within` is `NAME/`, and all if it is empty.
-pub(crate) async fn publish(
-    running: &Running,
-    bucket: &Bucket<'_>,
-    within: &str,
-) -> Result<(), Problem> {
-    let mut has_written = Ok(running.is_finalized());
+pub(crate) async fn publish(bucket: &Bucket<'_>, within: &str) -> Result<(), Problem> {
     for _ in 0..PASSES_MAX {
-        if has_written == Ok(false) {
+        if !Box::pin(pass(bucket, within)).await? {
             break;
         }
-        has_written = Box::pin(pass(bucket, within)).await;
     }
-    has_written.map(drop)
+    Ok(())
 }
 
 /// Returns whether it has written a copy.

@@ -77,7 +77,7 @@ pub(crate) async fn run_if_due(
             running.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
         }
     }
-    results::publish(running, &bucket, "").await?;
+    results::publish(&bucket, "").await?;
     let (requests, shards) =
         (view.upkeeps.wanted, running.client().router().roster().cluster.shards);
     running.call(&WarehouseId::ONLY, &NoteUpkeep { requests, erased: erased.count, shards }).await

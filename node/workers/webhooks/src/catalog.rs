@@ -11,7 +11,7 @@ use runtime::client::Client;
 use tokio::sync::watch;
 use upstreams::upstreams::api::CatalogId;
 use upstreams::webhooks::api::{
-    LoadWebhooks, LoadedWebhooks, StoredWebhook, WEBHOOKS_SINCE, WebhookCatalogs, WebhookChanges,
+    LoadWebhooks, LoadedWebhooks, StoredWebhook, WebhookCatalogs, WebhookChanges,
 };
 
 /// Poll interval for the first copy.
@@ -32,18 +32,12 @@ impl Catalog {
 
     /// Keeps the copy current until the node ends.
     pub(crate) async fn follow(self) {
-        while self.is_unreleased() || self.load().await.is_err() {
+        while self.load().await.is_err() {
             self.client.router().peers().context().sleep(RETRY).await;
         }
         let entity = address::<WebhookCatalogs>(&CatalogId::ONLY);
         let stream = StreamId { entity, stream: WebhookChanges::TAG };
         on_change(&self.client, stream, || self.refresh()).await;
-    }
-
-    /// Whether the cluster is known to write a release without a catalog.
-    pub(crate) fn is_unreleased(&self) -> bool {
-        let roster = self.client.router().roster();
-        !roster.nodes.is_empty() && roster.release() < WEBHOOKS_SINCE
     }
 
     /// The copy, which is read first if there is none.

@@ -23,8 +23,7 @@ pub(crate) fn checker(catalog: Catalog, functions: Functions) -> WriteChecker {
     let known = catalog.clone();
     WriteChecker {
         is_needed: Box::new(move || {
-            let is_set = known.copy.borrow().as_ref().map(|it| !it.checks.is_empty());
-            is_set.unwrap_or_else(|| !known.is_unreleased())
+            known.copy.borrow().as_ref().is_none_or(|it| !it.checks.is_empty())
         }),
         run: Box::new(move |draft, deadline| {
             run(catalog.clone(), functions.clone(), draft, deadline).boxed()
@@ -42,10 +41,7 @@ async fn run(
         WriteKind::NewPost | WriteKind::PostEdit => CheckSubject::Posts,
         WriteKind::NewMessage | WriteKind::MessageEdit => CheckSubject::Messages,
     };
-    let all = match catalog.current().await {
-        Err(_) if catalog.is_unreleased() => return Ok(()),
-        all => all?,
-    };
+    let all = catalog.current().await?;
     let Some(check) = all.checks.iter().find(|it| it.subject == subject) else { return Ok(()) };
     // The write keeps half of the time of its request.
     let share = deadline.saturating_duration_since(Instant::now()) / 2;

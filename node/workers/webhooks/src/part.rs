@@ -15,7 +15,7 @@ use runtime::calls::{call, reply};
 use serde::Deserialize;
 use upstreams::upstreams::api::CatalogId;
 use upstreams::webhooks::api::{
-    StoreWebhook, WEBHOOKS_SINCE, Webhook, WebhookError, WebhookSecret, WebhookSettings,
+    StoreWebhook, Webhook, WebhookError, WebhookSecret, WebhookSettings,
 };
 
 use crate::catalog::Catalog;
@@ -102,9 +102,6 @@ async fn set_webhook(
     let invalid = |field: &str, expected| {
         WebhookError::Invalid { field: field.to_owned(), expected }.problem()
     };
-    if gateway.client.router().roster().release() < WEBHOOKS_SINCE {
-        return Err(WebhookError::NotFinalized.problem());
-    }
     let known = &gateway.client.node().registry().events;
     for pattern in &settings.events {
         if !known.types().any(|it| events::matches(pattern, it.name)) {

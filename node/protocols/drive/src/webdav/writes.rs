@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use drive::drive::api::{
     Change, ChangeGuarded, Changed, DeleteGuarded, DriveEntry, DriveError, DrivePath, Expected,
 };
-use entity::{Problem, ProblemClass, Refusal, Release, Time};
+use entity::{Problem, ProblemClass, Refusal, Time};
 use futures::{StreamExt, TryStreamExt, stream};
 use gateway::problem::{UNSUPPORTED_MEDIA_TYPE, after_change};
 use uploads::ascii;
@@ -16,9 +16,6 @@ use uploads::ascii;
 use super::request::{Dav, METHOD, malformed};
 use crate::content::check_whole;
 use crate::storing::incomplete;
-
-/// The first release that knows [`DeleteGuarded`].
-const DELETE_GUARDED_SINCE: Release = Release(5);
 
 /// The destination is outside of the drive or share. Source of the status: RFC 4918, 9.8.5.
 const ELSEWHERE: ProblemClass = ProblemClass { status: 502, code: "drive_destination" };
@@ -92,7 +89,8 @@ impl Dav {
         if self.entry()?.file.is_none() {
             self.depth(&["infinity"])?;
         }
-        if self.request.gateway.client.router().roster().release() < DELETE_GUARDED_SINCE {
+        // A leader of the previous release lacks `DeleteGuarded`.
+        if !self.request.gateway.client.router().roster().release().is_finalized() {
             return self.change(Change::Delete).await.map(written);
         }
         let Self { session, path, expected, tokens, .. } = &self;

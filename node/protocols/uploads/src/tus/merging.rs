@@ -1,7 +1,6 @@
 //! Merging of small chunks. Each request leaves a part, and an upload has only so many: the last ones become one.
 
 use blobs::{ObjectClient, reader};
-use cluster::request::Failure;
 use entity::Problem;
 use files::media::api::FILE_BYTES_MAX;
 use files::objects::api::{
@@ -62,9 +61,5 @@ pub(super) async fn merge(
     let stored = objects.receive_blob(owner, &mut bytes, &mut |_| {}).await?;
     let merge =
         MergeParts { upload: view.upload, changes: view.changes, first, part: part(stored) };
-    match objects.commit(owner, &merge, Some(stored)).await {
-        // A leader of release 2 does not merge. The upload goes on with the parts that it has.
-        Err(problem) if problem.class == Failure::Malformed.class() => Ok(()),
-        merged => merged,
-    }
+    objects.commit(owner, &merge, Some(stored)).await
 }

@@ -18,8 +18,7 @@ type Loads = Awaited<ReturnType<typeof readHot>>;
 export const Hot = () => {
   const { value, error } = useWatched('hot', readHot);
   if (error.value || !value.value) return null;
-  // A node of release 3 reports neither costs nor waits.
-  const { shards, costs = [], waits = [] } = value.value;
+  const { shards, costs, waits } = value.value;
   return (
     <>
       <Shards shards={shards.filter((it) => it.per_second >= PER_SECOND_MIN).slice(0, ROWS_MAX)} />

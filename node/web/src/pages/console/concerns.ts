@@ -89,8 +89,7 @@ async function failingWebhooks() {
 
 function ofStatus({ backups, cache, gateway, ledger }: Status): Concern[] {
   const [said, { notices }] = [texts.value.concerns, common.value];
-  // A node of an older version does not report backups.
-  const warnings = new Set(backups?.warnings.map((it) => notices.backups[it.code] ?? notices.backupFailed));
+  const warnings = new Set(backups.warnings.map((it) => notices.backups[it.code] ?? notices.backupFailed));
   const failing = (gateway?.upstreams ?? []).filter(({ servers }) =>
     servers.some((it) => it.state === 'down' || it.state === 'open'),
   );
@@ -113,7 +112,7 @@ function ofCheck(subject: Subject, found: string[] | boolean): Concern[] {
 
 /** A system that the cluster does not have is no concern. */
 function unlessAbsent(error: unknown) {
-  if (error instanceof Refusal && (error.status === 404 || error.code === 'cluster_not_finalized')) return false;
+  if (error instanceof Refusal && error.status === 404) return false;
   throw error;
 }
 

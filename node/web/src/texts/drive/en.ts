@@ -88,7 +88,6 @@ export const en = {
   pinnedTo: (when: string) => `Revision of ${when}`,
   unpin: 'Share the new one',
   unpinOf: (name: string) => `Share the new one with ${name}`,
-  filesAfterUpgrade: 'A file can have members once the upgrade of this site is finished. Until then, create a link.',
   addMember: 'Add member',
   role: 'Role',
   roles: { viewer: 'Viewer', editor: 'Editor' },

@@ -88,7 +88,6 @@ export const ko: Texts = {
   pinnedTo: (when) => `${when} 버전`,
   unpin: '새 버전 공유',
   unpinOf: (name) => `${name}에 새 버전 공유`,
-  filesAfterUpgrade: '사이트 업그레이드가 끝나면 파일에도 멤버를 추가할 수 있어요. 그때까지는 링크를 이용하세요.',
   addMember: '멤버 추가',
   role: '역할',
   roles: { viewer: '뷰어', editor: '편집자' },

@@ -50,6 +50,12 @@ fn chunk(number: u128) -> Vec<u8> {
     chunk
 }
 
+/// Writes a manifest without an inventory, as older backups have it.
+async fn put_old_manifest(archive: &Archive, manifest: &Manifest) {
+    let path = Object::Manifest { from: manifest.from, until: manifest.until }.path();
+    archive.put(&path, serde_json::to_vec(manifest).unwrap()).await.unwrap();
+}
+
 /// Writes a chain with a backup for each of the blobs. Returns the manifest, chunk and blob of each.
 async fn write_chain(archive: &Archive, release: u16, from: u64, blobs: &[u128]) -> Vec<Object> {
     let (mut objects, mut previous) = (Vec::new(), None);
@@ -61,7 +67,11 @@ async fn write_chain(archive: &Archive, release: u16, from: u64, blobs: &[u128])
         let shards = vec![ShardBackup { log: vec![hash], ..ShardBackup::default() }];
         let (from, previous) = (Time(from), previous.replace(until));
         let manifest = Manifest { release, from, until, previous, shards, ..Manifest::default() };
-        objects.extend(archive.put_manifest(&manifest).await.unwrap().into_keys());
+        if release < 4 {
+            put_old_manifest(archive, &manifest).await;
+        } else {
+            objects.extend(archive.put_manifest(&manifest).await.unwrap().into_keys());
+        }
     }
     objects
 }
@@ -234,7 +244,7 @@ async fn only_its_own_cluster_mends_the_owner_of_a_target() {
     }
 }
 
-/// Backups of release 3 have to be restored by all later ones.
+/// The oldest backups have to be restored by all later releases.
 #[tokio::test]
 async fn stored_bytes_do_not_change() {
     let (archive, folder) = target("golden").await;
@@ -245,10 +255,11 @@ async fn stored_bytes_do_not_change() {
     let (hash, _) = archive.put_chunk(&chunk).await.unwrap();
     assert_eq!(archive.chunk(&hash).await.unwrap(), std::slice::from_ref(&record));
     let shards = vec![ShardBackup { log: vec![hash.clone()], ..ShardBackup::default() }];
-    archive
-        .put_manifest(&Manifest { release: 3, until: Time(3), shards, ..Manifest::default() })
-        .await
-        .unwrap();
+    put_old_manifest(
+        &archive,
+        &Manifest { release: 3, until: Time(3), shards, ..Manifest::default() },
+    )
+    .await;
     let blob = BlobName { owner: Id(1), blob: Id(2) };
     archive.put_blob(blob, 4, stream::iter([Ok("blob".into())]).boxed()).await.unwrap();
 

@@ -8,11 +8,10 @@ use std::io;
 use std::mem::take;
 use std::sync::{Arc, OnceLock};
 
-use base::released::RELEASE_5;
 use blob_store::{BlobName, ByteStream};
 use boot::secret::Secret;
 use bytes::Bytes;
-use entity::{Id, Problem, Time};
+use entity::{Id, Problem, Release, Time};
 use object_store::ObjectStoreExt;
 use object_store::path::Path;
 use serde::Serialize;
@@ -20,7 +19,7 @@ use tasks::Shared;
 
 use super::{Archive, hashed, hasher, single, unless_damaged, whole};
 use crate::encryption::Recipients;
-use crate::manifest::{INVENTORY_RELEASE, Manifest};
+use crate::manifest::Manifest;
 use crate::object::{BLOBS, CHUNKS, ENCRYPTED, Inventory, MANIFESTS, Object, Stamp, chains};
 use crate::problems::{RECIPIENTS_MISSING, TARGET_FOREIGN};
 
@@ -145,7 +144,7 @@ impl Archive {
         self.data.write_stored(name, size, stored).await.map_err(|it| self.failed(it))?;
         let verified = self.read_back(name).await;
         if verified.is_err() {
-            // A node of release 3 would take it for sound.
+            // A blob that is there may be taken for sound.
             self.remove(&Object::Blob(name)).await?;
         }
         verified
@@ -164,30 +163,25 @@ impl Archive {
         objects.retain(|it, _| !matches!(it, Object::Chunk(hash) if !chunks.contains(hash)));
         let mut stored = Manifest { recipients: self.recipients(), ..manifest.clone() };
         let Manifest { from, until, .. } = stored;
-        if !stored.recipients.is_empty() {
-            stored.release = stored.release.max(INVENTORY_RELEASE.0);
+        let mut rest = objects.iter();
+        let mut page = || -> Inventory {
+            let entries = rest.by_ref().take(PAGE_OBJECTS_MAX);
+            entries.map(|(object, stamp)| (object.clone(), *stamp)).collect()
+        };
+        stored.inventory = Some(page());
+        for number in 1..objects.len().div_ceil(PAGE_OBJECTS_MAX) {
+            let object = Object::Page { from, until, number };
+            let stamp = self.put(&object.path(), json(&page())).await?;
+            own.insert(object, Some(stamp));
         }
-        if stored.release >= INVENTORY_RELEASE.0 {
-            let mut rest = objects.iter();
-            let mut page = || -> Inventory {
-                let entries = rest.by_ref().take(PAGE_OBJECTS_MAX);
-                entries.map(|(object, stamp)| (object.clone(), *stamp)).collect()
-            };
-            stored.inventory = Some(page());
-            for number in 1..objects.len().div_ceil(PAGE_OBJECTS_MAX) {
-                let object = Object::Page { from, until, number };
-                let stamp = self.put(&object.path(), json(&page())).await?;
-                own.insert(object, Some(stamp));
-            }
-            stored.inventory_pages = Some(own.len());
-            stored.cluster_id = self.writer.cluster.get().copied();
-        }
+        stored.inventory_pages = Some(own.len());
+        stored.cluster_id = self.writer.cluster.get().copied();
         let object = Object::Manifest { from, until };
         let stamp = self.put(&object.path(), json(&stored)).await?;
         own.insert(object, Some(stamp));
         objects.extend(own);
         // Retention of release 4 would remove chains that are noted here.
-        if stored.release >= RELEASE_5.0 {
+        if Release(stored.release).is_finalized() {
             let mut ends = self.ends().await?;
             ends.insert(from, until);
             self.put_ends(ends).await?;
@@ -226,7 +220,7 @@ impl Archive {
         Ok(())
     }
 
-    async fn put(&self, path: &Path, mut bytes: Vec<u8>) -> Result<Stamp, Problem> {
+    pub(super) async fn put(&self, path: &Path, mut bytes: Vec<u8>) -> Result<Stamp, Problem> {
         bytes.extend(hasher(path).update(&bytes).finalize().as_bytes());
         self.store(path).objects().put(path, bytes.into()).await.map_err(|it| self.failed(it))?;
         Ok(self.get(path).await?.1)

@@ -44,7 +44,7 @@ impl Copies {
                     holders.push(Holder::Node(entry.path()));
                 }
             }
-            // Release 2 kept its blobs there.
+            // Older data folders have their blobs there.
             holders.push(Holder::Store(BlobStore::in_folder(&folder).map_err(failed)?));
         }
         let settings = blob_store::Settings::read(config).map_err(unread)?;

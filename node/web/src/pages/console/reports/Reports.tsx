@@ -111,8 +111,8 @@ const Editor = ({ of, onRows }: { of?: Definition; onRows: (shown: Shown | null)
     const [sql, name, days] = [String(form.get('sql')), String(form.get('name')), Number(form.get('days'))];
     void run(async () => {
       if (event.submitter?.id !== 'save') {
-        // A cluster that is being upgraded has no zone yet. Swedish dates are written as 2026-01-31.
-        const { zone } = await readZone().catch(() => ({ zone: 'UTC' }));
+        // Swedish dates are written as 2026-01-31.
+        const { zone } = await readZone();
         const today = Date.parse(new Date().toLocaleDateString('sv', { timeZone: zone }));
         const from = new Date(today - (days - 1) * DAY_MS).toISOString().slice(0, 10);
         onRows(null);
