@@ -3428,7 +3428,7 @@ export interface Schemas {
     /** Whether `place` is set. */ is_place_set: boolean;
     /** Why it could not move a blob, in its last attempt at all of them. */ move_failure?: string | null;
     /** Blobs that it has moved from one store to the other, in the last move. */ moved: number;
-    /** The id of the store that its setting `place` names, or else of its own folder of release 2. */ place?: string | null;
+    /** The id of the store that its setting `place` names, or else of the folder that it had to itself before blobs were replicated. */ place?: string | null;
     /** The id of the store that it writes to, once no upload to another one is open. */ store?: string | null;
   };
   /** Where the blobs are. */ BlobsView: {

@@ -148,12 +148,10 @@ impl KeyCache {
     pub(super) async fn reload(&self) -> bool {
         let version = |it: &Known| it.is_confirmed.then_some(it.all.version);
         let read = ReadScopedKeys { known: version(&self.known.borrow()) };
-        let all = match timeout(RELOAD_TIMEOUT, ask(&self.client, &KeyringId::ONLY, &read)).await {
-            Ok(Ok(Ok(all))) => all,
-            Ok(Err(_)) | Err(_) => {
-                self.known.send_if_modified(|it| !std::mem::replace(&mut it.was_asked, true));
-                return false;
-            }
+        let answer = timeout(RELOAD_TIMEOUT, ask(&self.client, &KeyringId::ONLY, &read)).await;
+        let Ok(Ok(Ok(all))) = answer else {
+            self.known.send_if_modified(|it| !std::mem::replace(&mut it.was_asked, true));
+            return false;
         };
         self.known.send_if_modified(|known| {
             let is_newer = Some(all.version) > version(known);
