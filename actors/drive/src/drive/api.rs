@@ -30,6 +30,7 @@ pub use crate::drive::listing::{
 };
 pub use crate::drive::locks::{ExpireLocks, Lock, LockPath, RefreshLock, Unlock};
 use crate::drive::old_layouts::DriveEntryV1;
+pub use crate::drive::old_layouts::TouchV1;
 pub use crate::drive::path::{
     DEPTH_MAX, DrivePath, NAME_CHARS_MAX, NoDrivePath, PATH_BYTES_MAX, fold,
 };

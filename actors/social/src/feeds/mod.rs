@@ -48,5 +48,6 @@ pub use fan_out::{FanOut, SharedFrom, Task, Tasks};
 pub use feed::{Feed, FeedItem, FollowedAuthors, PulledFrom, Pushed};
 pub use gaps::{Gap, GapEnds, Gaps, TakenIn};
 pub use hidden::{HiddenAuthor, HiddenAuthors};
+pub use old_layouts::{FeedItemV1, FeedV1};
 pub use service::service;
 pub use window::Arrivals;

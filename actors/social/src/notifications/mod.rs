@@ -71,6 +71,7 @@ pub use inbox::{Changes, Inbox, InboxChange, Items, KeyOrder, Keys, Places, Told
 pub use item::{Actor, Item};
 pub use lanes::LaneState;
 pub use mail_address::{MailAddress, MailAddresses, MailIndex, ResetLink};
+pub use old_layouts::TargetV1;
 pub use outcomes::{Awaited, Deliveries, SentDelivery, Unopened};
 pub use service::service;
 pub use strangers::{FollowedUsers, StrangerBudget, StrangerBudgets, StrangerItem, StrangerItems};
