@@ -5,15 +5,12 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use entity::data;
 use entity::export::schemars::{Schema, SchemaGenerator, json_schema};
 use entity::export::serde::de::Error;
 use entity::export::serde::{Deserialize, Deserializer, Serialize, Serializer};
-use entity::{Release, data};
 use serde_json::Number;
 use serde_json::value::RawValue;
-
-/// The first release that stores custom fields.
-pub const CUSTOM_SINCE: Release = Release(4);
 
 /// Largest object, in bytes of UTF-8 without whitespace.
 pub const CUSTOM_BYTES_MAX: usize = 8 * 1024;

@@ -1,9 +1,6 @@
-//! Helpers for rolling upgrades: earlier layouts of a type, and commands that earlier releases lack.
+//! Helpers for rolling upgrades: earlier layouts of a type, and commands that the previous release lacks.
 
-use entity::{Command, Kind, Never, Operating, Query, Release, Stop};
-
-/// The first release in which entities complete a request by messages, where operations had sent several commands.
-pub const RELEASE_5: Release = Release(5);
+use entity::{Command, Kind, Never, Operating, Query, Stop};
 
 /// A field of a patch in an earlier layout: left out, cleared, or set.
 pub type Patched<T> = Option<Option<T>>;

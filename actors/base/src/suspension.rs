@@ -5,12 +5,9 @@
 
 use std::time::Duration;
 
-use entity::{Command, Context, Entity, Id, Release, Table, data};
+use entity::{Command, Context, Entity, Id, Table, data};
 
 use crate::accounts::api::UserId;
-
-/// The first release whose nodes know sweeps and marks.
-pub const SWEEP_SINCE: Release = Release(4);
 
 /// Rows in a page of a sweep. A post with all its tags is 31 messages, and a command sends 1,024 at most.
 pub const PAGE_ROWS: usize = 32;

@@ -3,23 +3,28 @@
 use actors::accounts::api::{ForceClose, Open, PasswordHash};
 use actors::warehouse::api::{
     DeleteSqlReport, ListErased, ListSqlReports, NoteErased, NoteLoad, WarehouseId,
-    WarehouseSettings,
+    WarehouseSettings, Warehouses,
 };
-use entity::Release;
+use entity::{Address, Key, Kind};
 use serde_json::json;
 
 use crate::feeds::user;
 use crate::world::World;
 
+/// The table that marks the product reports as added.
+const UPGRADED: u8 = 4;
+
 #[test]
 fn an_upgrade_adds_new_reports_once_and_no_deleted_ones() {
     let (mut world, only) = (World::new(0), &WarehouseId::ONLY);
-    world.finalized = Release(3);
     let settings = json!({ "owner": user(1), "bucket": "lake" }).to_string();
     world.call(only, &serde_json::from_str::<WarehouseSettings>(&settings).unwrap()).unwrap();
-    for (release, deleted, count) in [(3, "funnel", 7), (4, "latency", 8), (4, "product-funnel", 7)]
-    {
-        world.finalized = Release(release);
+    // An older warehouse has neither those reports nor the mark.
+    for name in ["product-funnel", "product-retention", "funnel"] {
+        world.call(only, &DeleteSqlReport { name: name.parse().unwrap() }).unwrap();
+    }
+    world.remove_rows(&Address { kind: Warehouses::TAG, key: only.to_bytes() }, &[UPGRADED]);
+    for (deleted, count) in [("latency", 8), ("product-funnel", 7)] {
         world.call(only, &DeleteSqlReport { name: deleted.parse().unwrap() }).unwrap();
         world.call(only, &NoteLoad { until: None, error: None }).unwrap();
         assert_eq!(world.ask(only, &ListSqlReports {}).unwrap().reports.len(), count, "{deleted}");

@@ -1,7 +1,7 @@
 //! Account entity: sessions of accounts that a password alone does not open.
 //!
-//! [`StartSession`] refuses an account that is pending, suspended, or has a second factor, so a node of an earlier release
-//! cannot log it in. Operations then send [`AdmitSession`], which takes a proof and names the reason.
+//! [`StartSession`] refuses an account that is pending, suspended, or has a second factor. Operations then send
+//! [`AdmitSession`], which takes a proof and names the reason.
 
 use entity::{Context, Handle, Operating, Stop, data};
 

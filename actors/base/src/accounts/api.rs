@@ -13,6 +13,7 @@ pub use crate::accounts::external::{
     InitialProfile, OpenExternal, OpenWithProfile, ReadExternalId, ReleaseExternalId,
     UserExternalId,
 };
+pub use crate::accounts::finalized::{IsRelease5, is_release_5};
 pub use crate::accounts::handle::{
     Confirm, FindHolder, FindOwner, HandleOwner, Lapse, ReleaseHandle, Reserve,
 };
@@ -33,8 +34,6 @@ pub use crate::accounts::refusals::{
 };
 pub use crate::accounts::register::{Applicant, FirstSteps, Register, RegistrationMode};
 pub use crate::accounts::rejection::RejectAccount;
-use crate::accounts::released::AccountProfileV2;
-pub use crate::accounts::released::{IsRelease5, is_release_5};
 pub use crate::accounts::reserved_list::{
     AddReservedHandle, IsReservedHandle, ListReservedHandles, RemoveReservedHandle,
     ReservedHandlesPage, ReservedListId,
@@ -443,7 +442,7 @@ pub struct VerifySession {
 pub struct Profile {}
 
 /// The public profile of an account, as lists show it. [`UserProfile`] has more.
-#[data(version = 3, release = 4, previous = AccountProfileV2)]
+#[data(version = 3)]
 pub struct AccountProfile {
     /// The account.
     pub user: UserId,

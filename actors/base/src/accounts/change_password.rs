@@ -59,7 +59,7 @@ impl Operation for PutPassword {
         if keep_sessions || keep_access_keys {
             cx.call(&user, &keeping)??;
         } else {
-            // Nodes of earlier releases know only this command.
+            // Nodes of the previous release know only this command.
             cx.call(&user, &keeping.change)??;
         }
         let token = admit(user, secret, String::new(), Proof::Session, cx).map_err(partly_done)?;

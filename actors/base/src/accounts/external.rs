@@ -6,7 +6,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use entity::digest::{hex, sha256};
-use entity::{Answer, Context, Entity, Handle, Key, Never, Release, Table, data};
+use entity::{Answer, Context, Entity, Handle, Key, Never, Table, data};
 
 use crate::accounts::api::{
     ExternalIds, ExternalUserError, HandleName, Open, Opened, PasswordHash, ProfileError, UserId,
@@ -21,9 +21,6 @@ const EXTERNAL_ID_BYTES_MAX: usize = 200;
 
 /// Bytes of the digest in a generated handle. Among a million of them, one new user in 280 million has to try again.
 const HANDLE_DIGEST_BYTES: usize = 6;
-
-/// The first release that knows the message [`OpenExternal`].
-const EXTERNAL_SINCE: Release = Release(4);
 
 /// An application's own id of a user: 1 to 200 visible ASCII characters. Case matters.
 #[data]
@@ -149,9 +146,6 @@ impl Handle<ClaimWithProfile> for ExternalLink {
     ) -> Result<Claimed, ExternalUserError> {
         if let Some(user) = self.user {
             return Ok(Claimed { user, opened: Opened::Before });
-        }
-        if cx.release() < EXTERNAL_SINCE {
-            return Err(ExternalUserError::NotFinalized);
         }
 
         let user = UserId(cx.id());

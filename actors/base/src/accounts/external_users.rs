@@ -15,7 +15,6 @@ use crate::accounts::api::{
 };
 use crate::custom::Custom;
 use crate::outcome::{PARTLY_DONE, partly_done};
-use crate::released::call_new;
 use crate::waiting::poll;
 
 /// The scope of keys that manage an application's users and act for them.
@@ -236,8 +235,7 @@ impl ExternalId {
     }
 
     fn find(&self, cx: &mut Operating<'_>) -> Result<Option<InspectedAccount>, Stop> {
-        let found = cx.if_supported(|cx| cx.ask(self, &FindExternalUser {}))?;
-        let Some(Ok(user)) = found else { return Ok(None) };
+        let Ok(user) = cx.ask(self, &FindExternalUser {})? else { return Ok(None) };
         Ok(cx.ask(&user, &InspectAccount {})?.ok())
     }
 
@@ -271,8 +269,7 @@ impl ExternalId {
     {
         // The first round may meet the account of another request, whose handle was taken.
         for _ in 0..2 {
-            let Claimed { user, opened } =
-                call_new(self, claim, ExternalUserError::NotFinalized, cx)?;
+            let Claimed { user, opened } = cx.call(self, claim)??;
             let status = poll(cx, |cx| {
                 let status = cx.ask(&user, &Status {})??;
                 Ok(matches!(status, AccountStatus::Active | AccountStatus::Refused)

@@ -8,7 +8,6 @@ use entity::{Context, Handle, Never, contract, data};
 
 use crate::accounts::api::UserId;
 use crate::accounts::{Account, Names};
-use crate::released::RELEASE_5;
 
 contract! {
     /// The family of followers, as far as accounts use it.
@@ -32,7 +31,7 @@ pub struct LockChanged {
     pub is_locked: bool,
 }
 
-/// Publishes [`LockChanged`] if the account is locked. The backfill sends it, since earlier releases had no such event.
+/// Publishes [`LockChanged`] if the account is locked. The backfill sends it, since older locks had no event.
 #[data]
 pub struct AnnounceLock {}
 
@@ -50,7 +49,7 @@ pub(super) fn lock_changed(is_locked: bool, cx: &mut Context<'_, Account>) {
     if !is_locked {
         cx.send(&cx.key(), &AcceptAll {});
     }
-    if cx.release() >= RELEASE_5 {
+    if cx.release().is_finalized() {
         cx.publish(&LockChanged { user: cx.key(), is_locked });
     }
 }

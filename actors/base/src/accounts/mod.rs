@@ -11,7 +11,7 @@
 //! - `standing`, `second_factor` with [`totp`], and `admission`: what a session needs besides the password
 //! - `sessions`: short sessions and rotation; [`own_session`]: refresh and log-out
 //! - `external`, [`external_users`]: accounts under an application's own ids
-//! - [`released`]: earlier layouts
+//! - `finalized`: whether the cluster is finalized; [`old_layouts`]: earlier layouts
 //! - `rejection`: deletes a pending account; `searchable`: accounts in the search index
 //! - [`register`], [`log_in`], [`me`], [`users`], [`change_handle`], [`change_password`], [`reset_password`],
 //!   [`manage_second_factor`], [`delete_account`]: operations
@@ -27,6 +27,7 @@ mod credentials;
 pub mod delete_account;
 mod external;
 pub mod external_users;
+mod finalized;
 mod handle;
 mod handle_change;
 pub mod handle_name;
@@ -34,6 +35,7 @@ mod lock;
 pub mod log_in;
 pub mod manage_second_factor;
 pub mod me;
+pub mod old_layouts;
 pub mod own_session;
 mod password;
 mod profile;
@@ -41,7 +43,6 @@ mod profile_text;
 mod refusals;
 pub mod register;
 mod rejection;
-pub mod released;
 mod reserved;
 mod reserved_list;
 pub mod reset_password;
@@ -62,6 +63,6 @@ pub use external::ExternalIdRows;
 pub use handle::Holder;
 pub use handle_change::{HandleChangeRow, HandleChanges, Stage};
 pub use profile::{AboutRow, Abouts, NameRow, Names};
-pub use second_factor::{SecondFactor, SecondFactorV1, SecondFactors};
+pub use second_factor::{SecondFactor, SecondFactors};
 pub use service::service;
 pub use standing::Standings;

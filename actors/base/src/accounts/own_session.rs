@@ -6,7 +6,6 @@ use crate::accounts::api::{
     EndSession, ListSessions, LoggedIn, OwnSessionError, Profile, ProfileError, RotateSession,
     Secret, SessionId, SessionView, Token, UserId,
 };
-use crate::released::call_new;
 
 /// The paths of these operations, and of the one that registers a device.
 ///
@@ -86,8 +85,7 @@ impl Operation for RefreshSession {
             (UserId(cx.account()?), self.session.ok_or(OwnSessionError::Missing)?);
         let secret = Secret(cx.secret()?);
         let handle = cx.ask(&user, &Profile {})??.handle;
-        let rotate = RotateSession { session, digest: secret.digest() };
-        let session = call_new(&user, &rotate, OwnSessionError::NotFinalized, cx)?;
+        let session = cx.call(&user, &RotateSession { session, digest: secret.digest() })??;
         Ok(LoggedIn::new(handle, Token { user, session, secret }))
     }
 }

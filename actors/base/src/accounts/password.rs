@@ -24,7 +24,7 @@ pub(crate) enum Verified {
     Wrong,
     /// The normal form of the password.
     Normalized,
-    /// The password as some keyboard composes it: accounts of earlier releases have such a hash.
+    /// The password as some keyboard composes it: older accounts have such a hash.
     AsTyped,
 }
 

@@ -1,17 +1,16 @@
 //! Account entity: the profile, what users say of themselves.
 
 use entity::route::present;
-use entity::{Answer, Context, Data, Handle, Id, Table, Time, data};
+use entity::{Answer, Context, Handle, Id, Table, Time, data};
 
 use crate::accounts::Account;
 use crate::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, Standing, UserId};
 use crate::accounts::lock::lock_changed;
+use crate::accounts::old_layouts::{NameRowV1, PatchProfileV1, UserProfileV1};
 use crate::accounts::profile_text::{check_line, check_paragraphs, check_url};
 use crate::accounts::refusals::PutProfileError;
-use crate::accounts::released::{NameRowV1, PatchProfileV1, UserProfileV1};
 use crate::accounts::standing::standing;
 use crate::custom::Custom;
-use crate::released::RELEASE_5;
 use crate::version::{field, is_outdated};
 
 /// Longest name that is shown beside the handle, in characters.
@@ -112,7 +111,7 @@ pub struct ProfileLink {
 pub struct ReadProfile {}
 
 /// An account with its whole profile.
-#[data(version = 2, release = 4, previous = UserProfileV1)]
+#[data(version = 2, previous = UserProfileV1)]
 pub struct UserProfile {
     /// The account.
     pub user: UserId,
@@ -149,7 +148,7 @@ impl Table for Names {
 }
 
 /// [`AccountProfile`] as far as users choose it, and the banner.
-#[data(version = 2, release = 4, previous = NameRowV1)]
+#[data(version = 2, previous = NameRowV1)]
 #[derive(Default)]
 pub struct NameRow {
     /// [`AccountProfile::display_name`]
@@ -235,11 +234,6 @@ impl Handle<PatchProfile> for Account {
         if is_outdated(patch.if_match.as_deref(), current) {
             return Err(PutProfileError::Outdated);
         }
-        let is_new_layout =
-            matches!(patch.custom, Some(Some(_))) || patch.banner.flatten().is_some();
-        if is_new_layout && cx.release() < NameRow::RELEASE {
-            return Err(PutProfileError::NotFinalized);
-        }
 
         let put = PutProfile {
             display_name: patch.display_name.unwrap_or(old.display_name),
@@ -253,7 +247,6 @@ impl Handle<PatchProfile> for Account {
             let banner = patch.banner.unwrap_or(old.banner);
             let custom = patch.custom.unwrap_or(old.custom);
             let names = cx.get::<Names>(&()).expect("it was just written");
-            // No account has custom fields before release 4, so older nodes never meet this event.
             if custom != names.custom {
                 cx.publish(&AccountCustomChanged { user: cx.key(), custom: custom.clone() });
             }
@@ -319,7 +312,7 @@ impl Account {
 fn announce_name(display_name: Option<&str>, avatar: Option<Id>, cx: &mut Context<'_, Account>) {
     let old = cx.get::<Names>(&()).unwrap_or_default();
     let is_new = (display_name, avatar) != (old.display_name.as_deref(), old.avatar);
-    if is_new && cx.release() >= RELEASE_5 {
+    if is_new && cx.release().is_finalized() {
         cx.publish(&AccountNameChanged { user: cx.key() });
     }
 }

@@ -1,6 +1,6 @@
 //! Registration operation: opens an account and claims its handle.
 
-use entity::{Command, Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::{Command, Operating, Operation, ProblemClass, Refusal, Release, Stop, data};
 
 use crate::accounts::account::check_label;
 use crate::accounts::api::{
@@ -11,7 +11,6 @@ use crate::accounts::api::{
 use crate::accounts::log_in::{LoggedIn, start_session};
 use crate::accounts::password::Verified;
 use crate::outcome::{PARTLY_DONE, partly_done};
-use crate::released::RELEASE_5;
 use crate::sagas::api::{ReadSaga, Saga, SagaId, SagaState, Step};
 use crate::waiting::poll;
 
@@ -48,7 +47,7 @@ pub type FirstSteps<'a> = &'a dyn Fn(&Applicant, Saga) -> Saga;
 
 /// The operation that registers users on a site.
 pub trait RegistrationMode: Operation + From<Register> {
-    /// As [`Operation::run`]. Steps need a cluster of release 5.
+    /// As [`Operation::run`]. Steps need a finalized cluster.
     ///
     /// # Errors
     ///
@@ -101,7 +100,7 @@ impl Applicant {
 }
 
 fn new_saga() -> Saga {
-    Saga::new("accounts.registration", RELEASE_5)
+    Saga::new("accounts.registration", Release::NEWEST)
 }
 
 /// The steps of a registration, for sites that restrict it.

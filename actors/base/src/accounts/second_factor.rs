@@ -4,17 +4,15 @@ use std::time::Duration;
 
 use entity::digest::sha256;
 use entity::sealing::Credentials;
-use entity::{Answer, Backoff, Context, Handle, Never, Release, Table, Time, Upgrade, data};
+use entity::{Answer, Backoff, Context, Handle, Never, Table, Time, data};
 
 use crate::accounts::Account;
 use crate::accounts::api::{Digest, FactorCodeError, SecondFactorError};
+use crate::accounts::old_layouts::SecondFactorV1;
 use crate::accounts::totp::{DIGITS, TotpKey, step};
 
 /// Recovery codes that are issued at once.
 pub const RECOVERY_CODES_MAX: u8 = 10;
-
-/// The first release that asks for a second factor. A node of an earlier one would log in without it.
-const SINCE: Release = Release(3);
 
 /// Wrong codes in a row after which codes of the app are locked.
 const FAILURES_MAX: u32 = 5;
@@ -93,18 +91,18 @@ impl Table for SecondFactors {
 }
 
 /// A second factor.
-#[data(secret, version = 2, release = 4, previous = SecondFactorV1)]
+#[data(secret, version = 2, previous = SecondFactorV1)]
 pub struct SecondFactor {
     /// The bytes of a [`TotpKey`]. A locked key has another length.
-    key: Vec<u8>,
-    is_on: bool,
+    pub(super) key: Vec<u8>,
+    pub(super) is_on: bool,
     /// Digests of the unused recovery codes.
-    recovery_codes: Vec<Digest>,
+    pub(super) recovery_codes: Vec<Digest>,
     /// Time step of the last accepted code. Codes up to it are not accepted again (RFC 6238, 5.2).
-    used_step: u64,
+    pub(super) used_step: u64,
     /// Wrong codes of the app since the last accepted code.
-    failures: u32,
-    locked_until: Time,
+    pub(super) failures: u32,
+    pub(super) locked_until: Time,
 }
 
 impl Handle<BeginSecondFactor> for Account {
@@ -116,9 +114,6 @@ impl Handle<BeginSecondFactor> for Account {
         let Self::Active { .. } = self else { return Err(SecondFactorError::NotActive) };
         if has_second_factor(cx) {
             return Err(SecondFactorError::On);
-        }
-        if cx.release() < SINCE {
-            return Err(SecondFactorError::NotFinalized);
         }
 
         cx.put::<SecondFactors>(&(), &SecondFactor::new(&begin.key));
@@ -253,30 +248,4 @@ pub(super) fn digest_of(code: &str) -> Digest {
 
 fn plain(code: &str) -> String {
     code.replace(|it: char| it.is_whitespace() || it == '-', "").to_ascii_lowercase()
-}
-
-/// [`SecondFactor`] up to release 3.
-#[data]
-pub struct SecondFactorV1 {
-    key: TotpKey,
-    is_on: bool,
-    recovery_codes: Vec<Digest>,
-    used_step: u64,
-    failures: u32,
-    locked_until: Time,
-}
-
-impl Upgrade<SecondFactorV1> for SecondFactor {
-    fn up(before: SecondFactorV1) -> Self {
-        let SecondFactorV1 { key, is_on, recovery_codes, used_step, failures, locked_until } =
-            before;
-        let key = key.0.to_vec();
-        Self { key, is_on, recovery_codes, used_step, failures, locked_until }
-    }
-
-    fn down(&self) -> SecondFactorV1 {
-        let Self { key, is_on, recovery_codes, used_step, failures, locked_until } = self.clone();
-        let key = TotpKey(key.try_into().expect("earlier releases seal nothing"));
-        SecondFactorV1 { key, is_on, recovery_codes, used_step, failures, locked_until }
-    }
 }

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use entity::{Context, Handle, Id, Never, Release, Time, data};
+use entity::{Context, Handle, Id, Never, Time, data};
 
 use crate::accounts::account::store_session;
 use crate::accounts::api::{
@@ -14,16 +14,12 @@ use crate::accounts::api::{
 use crate::accounts::credentials::end_sessions;
 use crate::accounts::standing::standing;
 use crate::accounts::{Account, Session, Sessions};
-use crate::released::RELEASE_5;
 
 /// Longest life of a short session.
 pub const SHORT_TTL_MAX: Duration = Duration::from_hours(24);
 
 /// How long a replaced token still works: for requests under way, open sockets, and a repeat after a lost reply.
 const ROTATION_GRACE: Duration = Duration::from_mins(1);
-
-/// The first release that knows the wake-up [`ExpireSession`].
-const ROTATION_SINCE: Release = Release(4);
 
 type Cx<'a> = Context<'a, Account>;
 
@@ -89,9 +85,6 @@ impl Handle<RotateSession> for Account {
         rotate: RotateSession,
         cx: &mut Cx<'_>,
     ) -> Result<SessionId, OwnSessionError> {
-        if cx.release() < ROTATION_SINCE {
-            return Err(OwnSessionError::NotFinalized);
-        }
         let RotateSession { session, digest } = rotate;
         let old = cx.get::<Sessions>(&session).filter(|it| cx.now() < it.expires_at);
         let old = old.ok_or(OwnSessionError::Missing)?;
@@ -136,7 +129,7 @@ pub(super) fn remove_session(session: SessionId, row: &Session, cx: &mut Cx<'_>)
 
 /// Publishes the end of a session, or of all. A deleted account has its own event.
 pub(super) fn publish_end(session: Option<&Session>, cx: &mut Cx<'_>) {
-    if cx.release() >= RELEASE_5 {
+    if cx.release().is_finalized() {
         let session_created_at = session.map(|it| it.created_at);
         cx.publish(&SessionsEnded { user: cx.key(), session_created_at, ended_at: cx.now() });
     }

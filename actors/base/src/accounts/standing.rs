@@ -8,7 +8,6 @@ use entity::{Answer, Context, Handle, Table, data};
 use crate::accounts::Account;
 use crate::accounts::api::{Open, OpenError, Opened, ProfileError, UserId, UserProfile};
 use crate::accounts::credentials::end_sessions;
-use crate::accounts::released::InspectedAccountV1;
 
 /// Whether an account may be used.
 #[data]
@@ -47,7 +46,7 @@ pub struct ReadStanding {}
 pub struct InspectAccount {}
 
 /// An account as moderators see it.
-#[data(version = 2, release = 4, previous = InspectedAccountV1)]
+#[data(version = 2)]
 pub struct InspectedAccount {
     /// Its profile.
     pub profile: UserProfile,

@@ -3,7 +3,7 @@
 //! A *scoped key* has scopes of roost, and every node has a copy of it. A plain *API key* has only an application's own
 //! scopes; there may be any number of those, so nodes cache the ones in use.
 
-use entity::{Id, Offset, Release, Stream, Time, contract, data};
+use entity::{Id, Offset, Stream, Time, contract, data};
 
 use crate::accounts::api::Digest;
 pub use crate::api_keys::operations::CreateKey;
@@ -53,9 +53,6 @@ pub const API_KEY_HEADER: &str = "x-api-key";
 
 /// The scope of an application's clients. `api:WORD` also grants a scope of the application.
 pub const API_SCOPE: &str = "api";
-
-/// The first release with scoped keys and the audit log.
-pub const KEYRING_RELEASE: Release = Release(4);
 
 /// Most scoped keys. All of them fit into one answer.
 pub const SCOPED_KEYS_MAX: usize = 1_000;

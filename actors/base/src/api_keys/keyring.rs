@@ -7,11 +7,10 @@ use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
     AddApiKey, AddDependentKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, DeleteApiKey,
-    FindApiKey, ForgetKeyUse, KEYRING_RELEASE, KeyCreators, KeyringChanges, KeyringError, Keyrings,
-    ListApiKeys, NAME, ReadKeyCreators, ReadScopedKeys, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPES,
+    FindApiKey, ForgetKeyUse, KeyCreators, KeyringChanges, KeyringError, Keyrings, ListApiKeys,
+    NAME, ReadKeyCreators, ReadScopedKeys, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPES,
     SCOPES_BYTES_MAX, ScopedKey, ScopedKeys, SigningSecret, are_scopes, is_name,
 };
-use crate::released::RELEASE_5;
 
 type Cx<'a> = Context<'a, Keyring>;
 
@@ -104,9 +103,6 @@ impl Handle<AddApiKey> for Keyring {
 impl Handle<AddScopedKey> for Keyring {
     fn handle(&mut self, add: AddScopedKey, cx: &mut Cx<'_>) -> Result<(), KeyringError> {
         let ScopedKey { key, digest } = &add.scoped;
-        if cx.release() < KEYRING_RELEASE {
-            return Err(KeyringError::Upgrade);
-        }
         if let Some((field, expected)) = invalid_field(key, *digest, cx) {
             return Err(KeyringError::Invalid { field, expected });
         }
@@ -131,7 +127,7 @@ impl Handle<AddScopedKey> for Keyring {
 impl Handle<AddDependentKey> for Keyring {
     fn handle(&mut self, dependent: AddDependentKey, cx: &mut Cx<'_>) -> Result<(), KeyringError> {
         let AddDependentKey { add, creator } = dependent;
-        if cx.release() < RELEASE_5 {
+        if !cx.release().is_finalized() {
             return Err(KeyringError::Upgrade);
         }
         // It may have been revoked since the node has verified it.
@@ -163,9 +159,7 @@ impl Handle<DeleteApiKey> for Keyring {
                 cx.append::<KeyringChanges>(&delete.id);
             }
         }
-        if cx.release() >= KEYRING_RELEASE {
-            cx.send(&cx.key(), &ForgetKeyUse(delete.id));
-        }
+        cx.send(&cx.key(), &ForgetKeyUse(delete.id));
         Ok(())
     }
 }

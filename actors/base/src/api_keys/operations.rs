@@ -8,6 +8,7 @@ use crate::api_keys::api::{
     API_KEY_PREFIX, AddApiKey, AddDependentKey, AddScopedKey, ApiKey, ApiKeyError, KeyringError,
     KeyringId, ScopedKey, SigningSecret,
 };
+use crate::released::call_new;
 
 /// Random bytes in the secret of a scoped key.
 const RANDOM_BYTES: usize = 24;
@@ -82,11 +83,15 @@ impl CreateKey {
             scoped: ScopedKey { key: key.clone(), digest: digest(&secret) },
             secret: key.scopes.iter().any(|it| signs(it)).then(|| SigningSecret(secret.clone())),
         };
-        let added = cx.if_supported(|cx| match creator {
-            Some(creator) => cx.call(&KeyringId::ONLY, &AddDependentKey { add, creator }),
-            None => cx.call(&KeyringId::ONLY, &add),
-        });
-        added?.ok_or(KeyringError::Upgrade)??;
+        match creator {
+            Some(creator) => call_new(
+                &KeyringId::ONLY,
+                &AddDependentKey { add, creator },
+                KeyringError::Upgrade,
+                cx,
+            )?,
+            None => cx.call(&KeyringId::ONLY, &add)??,
+        }
         Ok((key, secret))
     }
 }

@@ -1,6 +1,6 @@
 //! Contract of the audit log: commands, queries, and limits.
 
-use entity::{Id, Setting, Time, contract, data, refusals};
+use entity::{Id, Setting, Time, contract, data};
 
 use crate::api_keys::api::KeyringId;
 use crate::page::PageLimit;
@@ -10,10 +10,10 @@ contract! {
     pub AuditLogs(KeyringId) "audit.log" {
         commands {
             #[frees_space]
-            1: AddAuditEntries -> () | AuditError,
+            1: AddAuditEntries -> (),
         }
         queries {
-            1: SearchAuditLog -> AuditPage | AuditError,
+            1: SearchAuditLog -> AuditPage,
         }
     }
 }
@@ -106,11 +106,4 @@ pub struct AuditPage {
     pub entries: Vec<AuditEntry>,
     /// Where to go on (`cursor`), when there may be more.
     pub next: Option<Id>,
-}
-
-refusals! {
-    /// Why there is no audit log.
-    pub AuditError {
-        Upgrade => 409 "audit_upgrade" "Each node keeps its audit entries until the upgrade is complete. Run `roost finalize`.",
-    }
 }

@@ -6,14 +6,13 @@ use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::Rows;
 use entity::transaction::Order;
 use entity::{
-    Answer, Context, Entity, Handle, Id, Operating, Operation, ProblemClass, Refusal, Stop, Table,
+    Answer, Context, Entity, Handle, Id, Never, Operating, Operation, ProblemClass, Stop, Table,
     data,
 };
 
-use crate::api_keys::api::KEYRING_RELEASE;
 use crate::audit::api::{
-    ACCESS_LOG, AddAuditEntries, AuditEntry, AuditError, AuditLogs, AuditPage, CHANGE_LOG,
-    EntriesKept, SearchAuditLog, UNKNOWN,
+    ACCESS_LOG, AddAuditEntries, AuditEntry, AuditLogs, AuditPage, CHANGE_LOG, EntriesKept,
+    SearchAuditLog, UNKNOWN,
 };
 use crate::page::page;
 
@@ -44,11 +43,7 @@ impl Table for Entries {
 }
 
 impl Handle<AddAuditEntries> for AuditLog {
-    fn handle(&mut self, add: AddAuditEntries, cx: &mut Cx<'_>) -> Result<(), AuditError> {
-        if cx.release() < KEYRING_RELEASE {
-            return Err(AuditError::Upgrade);
-        }
-
+    fn handle(&mut self, add: AddAuditEntries, cx: &mut Cx<'_>) -> Result<(), Never> {
         cx.prefetch::<Entries>(add.entries.iter().map(|it| it.id));
         for entry in &add.entries {
             let known = cx.get::<Entries>(&entry.id);
@@ -72,10 +67,7 @@ impl Handle<AddAuditEntries> for AuditLog {
 }
 
 impl Answer<SearchAuditLog> for AuditLog {
-    fn answer(&self, search: SearchAuditLog, cx: &Cx<'_>) -> Result<AuditPage, AuditError> {
-        if cx.release() < KEYRING_RELEASE {
-            return Err(AuditError::Upgrade);
-        }
+    fn answer(&self, search: SearchAuditLog, cx: &Cx<'_>) -> Result<AuditPage, Never> {
         let from = Id::random(search.from.unwrap_or_default(), 0).max(self.first);
         let to = search.to.map_or(Id::MAX, |it| Id::random(it, u64::MAX));
         let to = to.min(search.cursor.unwrap_or(Id::MAX));
@@ -111,13 +103,12 @@ impl Operation for SearchAuditLog {
     type Reply = AuditPage;
 
     fn problems() -> Vec<ProblemClass> {
-        AuditError::PROBLEMS.to_vec()
+        Vec::new()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<AuditPage, Stop> {
         let asked = [CHANGE_LOG, ACCESS_LOG].map(|it| (it, self.clone()));
-        let pages = cx.if_supported(|cx| cx.ask_many(asked))?.ok_or(AuditError::Upgrade)?;
-        let pages = pages.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let pages = cx.ask_many(asked)?.into_iter().collect::<Result<Vec<_>, _>>()?;
 
         // Both entities have been examined only down to the later of their cursors.
         let examined = pages.iter().filter_map(|it| it.next).max();

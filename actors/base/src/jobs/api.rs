@@ -23,7 +23,7 @@ pub use crate::jobs::queue::{
 pub use crate::jobs::refusals::{
     EnqueueError, JobError, LeaseError, PieceError, QueueError, SettingsError, SweepError,
 };
-pub use crate::jobs::repeats::{TAKE_ONCE_RELEASE, TakeOnce};
+pub use crate::jobs::repeats::TakeOnce;
 pub use crate::jobs::settings::{Backoff, QueueSettings};
 use crate::jobs::sweep::RunningSweep;
 pub use crate::jobs::views::{

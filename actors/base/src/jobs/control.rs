@@ -4,7 +4,6 @@ use entity::{Answer, Handle, Never, Table, data};
 
 use crate::jobs::api::{Pause, Sweep, SweepError};
 use crate::jobs::partition::{Cx, Partition};
-use crate::released::RELEASE_5;
 
 /// Pauses, resumes or sweeps all partitions of a queue. It goes to the first one, and yields the number of the control.
 #[data]
@@ -70,6 +69,6 @@ impl Handle<ApplyControl> for Partition {
 impl Answer<IsControlApplied> for Partition {
     fn answer(&self, asked: IsControlApplied, view: &Cx<'_>) -> Result<bool, Never> {
         let applied = view.get::<AppliedControls>(&()).unwrap_or(0);
-        Ok(view.release() >= RELEASE_5 && applied >= asked.0)
+        Ok(view.release().is_finalized() && applied >= asked.0)
     }
 }

@@ -8,7 +8,7 @@ use entity::{Handle, Never, data};
 use crate::jobs::api::{Enqueue, EnqueueError, Enqueued, JobId, NewJob, QueueId, Start};
 use crate::jobs::due::GATHERED;
 use crate::jobs::endings::failed;
-use crate::jobs::partition::{Attempts, Cx, Job, Jobs, Partition, RELEASE_3, Waiting, WaitingJob};
+use crate::jobs::partition::{Attempts, Cx, Job, Jobs, Partition, Waiting, WaitingJob};
 use crate::jobs::pieces::release_pieces;
 
 impl Partition {
@@ -27,7 +27,7 @@ impl Partition {
         let (to, attempts) = (new.partition(queue), past.as_ref().map(|it| it.count));
         let back = TakeBack { id, job: job.clone(), past };
         // The worker of a queue of the system gets all the attempts of its own queue.
-        match attempts.filter(|_| queue.account().is_some() && cx.release() >= RELEASE_3) {
+        match attempts.filter(|_| queue.account().is_some()) {
             Some(attempts) => cx.send_or(&to, &TakeOver { job: new, attempts }, &back),
             None => cx.send_or(&to, &Enqueue { jobs: vec![new] }, &back),
         }

@@ -4,7 +4,7 @@
 //! the beginning of a table: no command reads the jobs that wait behind it.
 
 use entity::registry::{Items, Rows};
-use entity::{Context, Entity, Release, Stream, Table, Time, data};
+use entity::{Context, Entity, Stream, Table, Time, data};
 
 use crate::jobs::api::{
     Counts, JobId, Partitions, Priority, Progress, QueueEvent, QueueId, QueueSettings, WorkerId,
@@ -14,9 +14,6 @@ use crate::jobs::permits::Permits;
 use crate::jobs::pieces::{Pieces, Unclaimed};
 use crate::jobs::repeats::Takes;
 use crate::jobs::sweep::RunningSweep;
-
-/// The first release that knows pieces, [`Purged`] and [`TakeOver`](crate::jobs::api::TakeOver).
-pub(super) const RELEASE_3: Release = Release(3);
 
 /// The context of its handlers.
 pub(super) type Cx<'a> = Context<'a, Partition>;

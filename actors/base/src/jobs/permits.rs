@@ -10,7 +10,6 @@ use entity::{Handle, Never, Table, Time, data};
 
 use crate::jobs::api::PartitionId;
 use crate::jobs::partition::{Cx, Partition};
-use crate::released::RELEASE_5;
 
 /// Returns permits to the first partition, and asks it for more.
 #[data]
@@ -199,7 +198,7 @@ impl Partition {
     /// The limit, if it is shared with other partitions. Release 4 applies it to each of them.
     fn shared_limit(&self, cx: &Cx<'_>) -> Option<u64> {
         let limit = self.settings.running_max?;
-        let is_shared = cx.release() >= RELEASE_5 && cx.key().queue().partition_count() > 1;
+        let is_shared = cx.release().is_finalized() && cx.key().queue().partition_count() > 1;
         is_shared.then_some(limit.into())
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use entity::{Answer, Handle, Never, Table, data};
 
 use crate::jobs::api::{JobError, JobId, PartitionId, PieceError, QueueId};
-use crate::jobs::partition::{Cx, Jobs, Partition, RELEASE_3};
+use crate::jobs::partition::{Cx, Jobs, Partition};
 
 /// Longest piece, in bytes of UTF-8. It fits into a command.
 pub const PIECE_BYTES_MAX: usize = 60_000;
@@ -110,9 +110,6 @@ impl Table for Unclaimed {
 impl Handle<StorePiece> for Partition {
     fn handle(&mut self, piece: StorePiece, cx: &mut Cx<'_>) -> Result<(), PieceError> {
         let StorePiece { job, number, text } = piece;
-        if cx.release() < RELEASE_3 {
-            return Err(PieceError::NotFinalized);
-        }
         if !self.is_created {
             return Err(PieceError::Unknown);
         }
@@ -159,7 +156,7 @@ impl Answer<ReadPiece> for Partition {
 /// The reference that the payload of a job of this partition is, if it is one.
 pub(super) fn long_payload(id: JobId, payload: &str, cx: &Cx<'_>) -> Option<LongPayload> {
     // Decoding the key costs more than this test, which nearly every job fails.
-    if !payload.starts_with(REFERENCE) || cx.release() < RELEASE_3 {
+    if !payload.starts_with(REFERENCE) {
         return None;
     }
     LongPayload::read(payload, id, cx.key().queue())

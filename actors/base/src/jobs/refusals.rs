@@ -31,7 +31,8 @@ refusals! {
         Unknown => 404 "queue_unknown" "There is no such queue; it may have been deleted.",
         Size => 422 "job_piece_size" "A payload has at most {PIECES_MAX} pieces of {PIECE_BYTES_MAX} bytes.",
         Enqueued => 409 "job_enqueued" "The job is enqueued already; its payload cannot change.",
-        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; payloads above {PAYLOAD_BYTES_MAX} bytes work when the operator has finalized it.",
+        // Only stored replies have it.
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 
     /// Why there is nothing to do with a queue.

@@ -2,13 +2,10 @@
 
 use std::time::Duration;
 
-use entity::{Handle, Release, Table, Time, data};
+use entity::{Handle, Table, Time, data};
 
 use crate::jobs::api::{Extension, Lease, QueueError, Take, Taken, TakenJob, UNIQUE_BYTES_MAX};
 use crate::jobs::partition::{Cx, Jobs, Partition, UniquesDue};
-
-/// The first release that knows [`TakeOnce`].
-pub const TAKE_ONCE_RELEASE: Release = Release(4);
 
 /// How long a take can be repeated. Source: `ReceiveRequestAttemptId` of SQS.
 const WINDOW: Duration = Duration::from_mins(5);
@@ -49,7 +46,7 @@ impl Handle<TakeOnce> for Partition {
     fn handle(&mut self, it: TakeOnce, cx: &mut Cx<'_>) -> Result<Taken, QueueError> {
         let TakeOnce { take, key } = it;
         let is_key = (1..=UNIQUE_BYTES_MAX).contains(&key.len());
-        if !is_key || cx.release() < TAKE_ONCE_RELEASE || !self.is_open(cx) {
+        if !is_key || !self.is_open(cx) {
             return self.handle(take, cx);
         }
         let (key, seconds) = (format!("{TAKE_PREFIX}{key}"), self.lease_seconds(&take));

@@ -6,7 +6,7 @@ use entity::{Handle, Id, Never, data};
 
 use crate::jobs::api::{Configure, JobId, Pause, QueueId, StartSweep, Sweep, SweepError};
 use crate::jobs::endings::JobState;
-use crate::jobs::partition::{Cx, Dead, Job, Jobs, Partition, Purged, RELEASE_3, UniquesDue};
+use crate::jobs::partition::{Cx, Dead, Job, Jobs, Partition, Purged, UniquesDue};
 
 /// Most jobs that one command sweeps. It has to read them whole.
 const SWEPT_MAX: usize = 40;
@@ -93,7 +93,6 @@ impl Partition {
     /// A sweep of the jobs that are there now. A purge voids their deduplication keys at once.
     pub(super) fn new_sweep(&self, sweep: Sweep, cx: &mut Cx<'_>) -> RunningSweep {
         if sweep == Sweep::Purge
-            && cx.release() >= RELEASE_3
             && !cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), 1).is_empty()
         {
             cx.put::<Purged>(&(), &self.sequence);

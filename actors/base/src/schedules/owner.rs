@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Release, Table, Time, data};
+use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::accounts::api::UserId;
 use crate::closing::go_on;
@@ -15,12 +15,11 @@ use crate::jobs::api::{
 };
 use crate::page::page;
 use crate::schedules::api::{
-    DeleteAllSchedules, DeleteSchedule, Exception, FailedRun, ListSchedules, LocalTime, Look,
-    MADE_UP_MAX, MISSED_SECONDS, Missed, NEXT_RUNS, NoteRefusal, PauseSchedule, PreviewSchedule,
-    ReadSchedule, SCHEDULES_MAX, ScheduleError, ScheduleList, ScheduleName, ScheduleOwners,
-    SchedulePreview, ScheduleView, SetSchedule, UnknownScheduleError,
+    DeleteAllSchedules, DeleteSchedule, FailedRun, ListSchedules, LocalTime, Look, MADE_UP_MAX,
+    MISSED_SECONDS, Missed, NEXT_RUNS, NoteRefusal, PauseSchedule, PreviewSchedule, ReadSchedule,
+    SCHEDULES_MAX, ScheduleError, ScheduleList, ScheduleName, ScheduleOwners, SchedulePreview,
+    ScheduleView, SetSchedule, UnknownScheduleError,
 };
-use crate::schedules::rule::Rule;
 use crate::schedules::timing::Timing;
 
 /// Most schedules that one [`Look`] handles.
@@ -148,12 +147,6 @@ impl SetSchedule {
         Timing::read(self.start, &self.zone, self.rule.as_deref(), &self.except)
     }
 
-    /// Whether nodes of release 2 cannot read it.
-    fn needs_release_3(&self) -> bool {
-        self.rule.as_deref().is_some_and(Rule::needs_release_3)
-            || self.except.iter().any(|it| matches!(it, Exception::Day(_)))
-    }
-
     /// The job of a run.
     fn job(&self, id: JobId, queue: &QueueId, due_at: Time) -> NewJob {
         let unique = Unique { key: format!("{}@{due_at}", self.name), seconds: UNIQUE_SECONDS };
@@ -200,9 +193,6 @@ impl Handle<SetSchedule> for ScheduleOwner {
             return Ok(same.view(NEXT_RUNS));
         }
         let next = set.check(cx.key())?.first_after(cx.now())?;
-        if cx.release() < Release(3) && set.needs_release_3() {
-            return Err(ScheduleError::NotFinalized);
-        }
         if before.is_none() && self.count >= SCHEDULES_MAX {
             let ended = cx.scan_all::<Ended>(1).pop().ok_or(ScheduleError::Count)?;
             let ((_, name), ()) = ended;

@@ -20,7 +20,8 @@ refusals! {
         Never => 422 "schedule_never" "The schedule would never run: its rule means no date, such as 31 February, or none in {AHEAD_YEARS_MAX} years.",
         Past => 422 "schedule_past" "The schedule would not run any more: all its times have passed.",
         Count => 409 "schedule_count" "There are {SCHEDULES_MAX} schedules already; delete one first.",
-        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; cron expressions, BY parts of HOURLY and MINUTELY, and dates as exceptions work when the operator has finalized it.",
+        // Only stored replies have it.
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 
     /// Why there is nothing to do with a schedule.

@@ -151,13 +151,6 @@ impl Rule {
         self.unit_minutes().filter(|_| !has_parts).map(|it| 60 * it * self.interval)
     }
 
-    /// Whether nodes of release 2 cannot read a rule.
-    pub(super) fn needs_release_3(text: &str) -> bool {
-        let has_new_parts =
-            |it: Self| it.unit_minutes().is_some() && it.seconds_between().is_none();
-        cron::is_cron(text.trim()) || Self::read(text).is_ok_and(has_new_parts)
-    }
-
     /// Unit of the interval in minutes, if it is shorter than a day.
     pub(super) fn unit_minutes(&self) -> Option<i64> {
         match self.frequency {

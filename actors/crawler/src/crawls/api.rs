@@ -3,7 +3,7 @@
 use base::jobs::api::QueueId;
 use base::page::PageLimit;
 use entity::digest::sha256;
-use entity::{Id, Release, Time, contract, data, event};
+use entity::{Id, Time, contract, data, event};
 
 pub use crate::crawls::batch::{
     AddLinks, BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, Content, CrawlJob, EndBatch,
@@ -11,8 +11,8 @@ pub use crate::crawls::batch::{
     ROBOTS_BYTES_MAX, ReadBatch, StoreNotes, StoreRobots, StoreTextPart, StoreTexts,
     TEXT_PART_BYTES_MAX, Turn, Validators,
 };
+use crate::crawls::old_layouts::OpenCrawl;
 pub use crate::crawls::refusals::{OpenCrawlError, SteerCrawlError, UnknownCrawlError};
-pub use crate::crawls::released::{CrawlSettingsV1, CrawledPageV1, CrawledPagesV1};
 pub use crate::crawls::settings::{CrawlArchive, CrawlScope, CrawlSettings};
 
 contract! {
@@ -79,9 +79,6 @@ event! { PageFetched "crawls.fetched" }
 /// Most crawls, also those that have ended.
 pub const CRAWLS_MAX: usize = 100;
 
-/// The release that brings [`OpenCrawlWith`], [`StoreTextPart`] and [`StoreNotes`].
-pub const RELEASE_4: Release = Release(4);
-
 /// The queue of batches. The payload of a job is a [`CrawlJob`].
 pub fn batches_queue() -> QueueId {
     QueueId::system("crawls.batches")
@@ -125,10 +122,6 @@ pub struct PageFetched {
 }
 
 /// Begins a crawl. A repeat changes nothing.
-#[data]
-pub struct OpenCrawl(pub CrawlSettingsV1);
-
-/// Begins a crawl with settings that release 3 lacks. A repeat changes nothing.
 #[data]
 pub struct OpenCrawlWith(pub CrawlSettings);
 
@@ -340,7 +333,7 @@ pub struct ListCrawledPages {
 }
 
 /// A page of addresses.
-#[data(version = 2, release = 4, previous = CrawledPagesV1)]
+#[data(version = 2)]
 pub struct CrawledPages {
     /// At most 100.
     pub pages: Vec<CrawledPage>,

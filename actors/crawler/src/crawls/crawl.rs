@@ -2,14 +2,13 @@
 
 use base::jobs::api::{JobId, NewJob};
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, Upgrade, data};
+use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::crawls::api::{
     BATCH_PAGES_MAX, CountAlias, CrawlHost, CrawlHostPage, CrawlJob, CrawlListId, CrawlSettings,
     CrawlState, CrawlView, Crawls, DeleteCrawl, DropCrawl, ForgetCrawl, HostName, ListCrawlHosts,
-    NoteCrawl, OpenCrawl, OpenCrawlError, OpenCrawlWith, PageCounts, RELEASE_4, ReadCrawl,
-    ReadCrawlSettings, SteerCrawl, SteerCrawlError, Turn, TurnEnded, UnknownCrawlError, WantTurns,
-    batches_queue,
+    NoteCrawl, OpenCrawlError, OpenCrawlWith, PageCounts, ReadCrawl, ReadCrawlSettings, SteerCrawl,
+    SteerCrawlError, Turn, TurnEnded, UnknownCrawlError, WantTurns, batches_queue,
 };
 
 type Cx<'a> = Context<'a, Crawl>;
@@ -113,12 +112,6 @@ impl Table for HostErrors {
 #[data]
 pub(super) struct HostError(String);
 
-impl Handle<OpenCrawl> for Crawl {
-    fn handle(&mut self, open: OpenCrawl, cx: &mut Cx<'_>) -> Result<CrawlView, OpenCrawlError> {
-        self.handle(OpenCrawlWith(Upgrade::up(open.0)), cx)
-    }
-}
-
 impl Handle<OpenCrawlWith> for Crawl {
     fn handle(
         &mut self,
@@ -126,9 +119,6 @@ impl Handle<OpenCrawlWith> for Crawl {
         cx: &mut Cx<'_>,
     ) -> Result<CrawlView, OpenCrawlError> {
         open.0.check()?;
-        if open.0.needs_release_4() && cx.release() < RELEASE_4 {
-            return Err(OpenCrawlError::NotFinalized);
-        }
         if self.state.is_none() {
             (self.state, self.is_seeding) = (Some(CrawlState::Running), true);
             cx.put::<Settings>(&(), &open.0);

@@ -4,7 +4,7 @@
 //! - `crawl`: entity of a crawl, with its budget and the hosts that wait; `list`: entity with the ids of all crawls
 //! - `site`: entity of a host, with its queues; `tables`: its rows; `results`: the end of a batch; `aliases`: canonical addresses
 //! - `texts`: texts for search; `reasons`: why something is left out
-//! - `released`: layouts of release 3
+//! - [`old_layouts`]: earlier layouts
 //! - `operations`: start and list
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
@@ -14,10 +14,10 @@ pub mod api;
 mod batch;
 mod crawl;
 mod list;
+pub mod old_layouts;
 mod operations;
 mod reasons;
 mod refusals;
-mod released;
 mod results;
 mod service;
 mod settings;

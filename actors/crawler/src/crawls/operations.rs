@@ -2,13 +2,12 @@
 
 use base::accounts::api::{ReadStanding, Standing};
 use base::dated::Dated;
-use base::released::call_new;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::objects::api::{ReadBucket, StorageId, is_service_bucket};
 
 use crate::crawls::api::{
-    CRAWLS_MAX, CrawlArchive, CrawlId, CrawlListId, CrawlSettings, CrawlView, OpenCrawl,
-    OpenCrawlError, OpenCrawlWith, ReadCrawl, ReadCrawlIds,
+    CRAWLS_MAX, CrawlArchive, CrawlId, CrawlListId, CrawlSettings, CrawlView, OpenCrawlError,
+    OpenCrawlWith, ReadCrawl, ReadCrawlIds,
 };
 use crate::crawls::settings::invalid;
 
@@ -47,11 +46,7 @@ impl Operation for CrawlSettings {
         if others.len() == CRAWLS_MAX && !others.contains(&crawl) {
             return Err(OpenCrawlError::Full.into());
         }
-        let thing = if self.needs_release_4() {
-            call_new(&crawl, &OpenCrawlWith(self.clone()), OpenCrawlError::NotFinalized, cx)?
-        } else {
-            cx.call(&crawl, &OpenCrawl(self.clone().into()))??
-        };
+        let thing = cx.call(&crawl, &OpenCrawlWith(self.clone()))??;
         Ok(Dated { created_at: crawl.0.time(), thing })
     }
 }

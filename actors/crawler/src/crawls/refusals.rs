@@ -9,7 +9,8 @@ refusals! {
     pub OpenCrawlError {
         Invalid { field: String, expected: String } => 422 "crawl_invalid" "The field {field} needs {expected}.",
         Full => 409 "crawls_full" "There are at most {CRAWLS_MAX} crawls; delete one.",
-        NotFinalized => 409 "cluster_not_finalized" "The fields archives_requisites and follows_traps work once the upgrade of the cluster is finalized with `roost finalize`.",
+        // Only stored replies have it.
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 
     /// Why a crawl keeps its state.

@@ -6,7 +6,7 @@ use entity::{Backoff, Handle, Id, Never, Time};
 
 use crate::crawls::api::{
     AwaitCanonical, Canonicity, Content, CrawlId, DropCrawl, EndBatch, Fetched, Link, PageCounts,
-    PageFetched, PageName, PageOutcome, RELEASE_4, ResolveAliases, Revisit, Turn, Validators,
+    PageFetched, PageName, PageOutcome, ResolveAliases, Revisit, Turn, Validators,
 };
 use crate::crawls::site::{Batch, BatchEntry, Cx, Site, end_turn, known};
 use crate::crawls::tables::{
@@ -161,10 +161,8 @@ fn store(
         Fetched::Other(PageOutcome::Failed(why))
             if was_stored && !WITHDRAWALS.contains(&why.as_str()) =>
         {
-            if cx.release() >= RELEASE_4 {
-                let text = format!("The last revisit has failed: {why}.");
-                cx.put::<Notes>(&key, &StoredNote { batch, text });
-            }
+            let text = format!("The last revisit has failed: {why}.");
+            cx.put::<Notes>(&key, &StoredNote { batch, text });
             // The next revisit fetches it whole, which renews the note.
             page.validators = Validators::default();
             (PageOutcome::Stored, false)

@@ -4,13 +4,14 @@ use base::accounts::api::UserId;
 use base::jobs::api::Priority;
 use entity::{Data, Release, data};
 
-use crate::crawls::api::{CrawlSettingsV1, OpenCrawlError};
+use crate::crawls::api::OpenCrawlError;
+use crate::crawls::old_layouts::CrawlSettingsV1;
 
 /// Largest settings as they are stored, in bytes: about 1,000 seeds.
 const SETTINGS_BYTES_MAX: usize = 50_000;
 
 /// Starts a crawl.
-#[data(version = 2, release = 4, previous = CrawlSettingsV1)]
+#[data(version = 2, previous = CrawlSettingsV1)]
 #[expect(clippy::struct_excessive_bools, reason = "the options of a crawl are independent")]
 pub struct CrawlSettings {
     /// Where it begins: URLs of HTTP or HTTPS, at most 50,000 bytes of them.
@@ -82,10 +83,6 @@ pub struct CrawlArchive {
 }
 
 impl CrawlSettings {
-    pub(super) fn needs_release_4(&self) -> bool {
-        self.archives_requisites || self.follows_traps
-    }
-
     pub(super) fn check(&self) -> Result<(), OpenCrawlError> {
         let is_seed = |it: &String| it.len() <= 2_000 && base::url::normalize(it).is_ok();
         let checks = [

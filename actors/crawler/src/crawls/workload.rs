@@ -11,7 +11,7 @@ use workload::{Call, Done, Rng, View, Workload, Wrong, holds};
 
 use crate::crawls::api::{
     AddLinks, BatchView, Canonicity, Content, CrawlId, CrawlScope, CrawlSettings, CrawlState,
-    EndBatch, Fetched, HostName, Link, ListCrawledPages, OpenCrawl, PageOutcome, ReadBatch,
+    EndBatch, Fetched, HostName, Link, ListCrawledPages, OpenCrawlWith, PageOutcome, ReadBatch,
     ReadCrawl, Validators, WantTurns, fingerprint,
 };
 
@@ -121,7 +121,7 @@ impl Workload for Crawling {
             };
         }
         Some(match &self.steps[client][0] {
-            Step::Open => Call::command(&CRAWL, &OpenCrawl(self.settings().into())),
+            Step::Open => Call::command(&CRAWL, &OpenCrawlWith(self.settings())),
             Step::Read(host, _) => Call::query(host, &ReadBatch {}),
             Step::Link(page) => {
                 let link =

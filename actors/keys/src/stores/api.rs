@@ -5,13 +5,13 @@ use std::time::Duration;
 use entity::{Id, contract, data};
 
 pub use crate::stores::batch::{
-    Batch, Blocked, CountReads, Mode, Outcome, Ran, RanV1, Read, ReadChunk, Ready, Run, RunFreeing,
+    Batch, Blocked, CountReads, Mode, Outcome, Ran, Read, ReadChunk, Ready, Run, RunFreeing,
     Signal, Stage, Unit,
 };
 pub use crate::stores::blob::{Binary, Blob, CHUNK_BYTES_MAX, ChunkRef, Chunker, INLINE_BYTES_MAX};
 pub use crate::stores::events::{
-    Audience, EVENTS_RELEASE, EventClasses, Invalidated, KeyObservers, KeyspaceSetting, Listen,
-    Listening, ObserveKeys, Published, PublishedV1, ReadKeyObservers, Topic, TrackingLease,
+    Audience, EventClasses, Invalidated, KeyObservers, KeyspaceSetting, Listen, Listening,
+    ObserveKeys, Published, ReadKeyObservers, Topic, TrackingLease,
 };
 pub use crate::stores::http::change::{
     Action, Applied, Apply, ApplyDeletion, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change, Coordinate,

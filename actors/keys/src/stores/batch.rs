@@ -1,9 +1,10 @@
 //! Batches of Redis commands, and their outcomes, as the contract has them.
 
-use entity::{Gather, Upgrade, data};
+use entity::{Gather, data};
 use resp::request::{Call, split_encoded};
 
 use crate::stores::api::{Binary, Blob, Budget};
+use crate::stores::old_layouts::RanV1;
 
 /// Commands of some connections to one partition. They run in order, until the batch has done enough for one turn.
 #[data]
@@ -43,7 +44,7 @@ impl Unit {
         })
     }
 
-    /// Puts the id of their client before some calls, as a call without a name. Release 3 does not read that.
+    /// Puts the id of their client before some calls, as a call without a name.
     pub fn with_client(client: u64, calls: &[u8]) -> Vec<u8> {
         [&Call::of(&[&[][..], &client.to_le_bytes()]).into_bytes(), calls].concat()
     }
@@ -71,7 +72,7 @@ pub enum Mode {
         /// How many of the first calls are watched keys instead: database (1 byte), key, stamp (8 bytes).
         watches: u32,
     },
-    /// Inline calls that do not block. A turn may end between them. Since release 4.
+    /// Inline calls that do not block. A turn may end between them.
     Pipeline,
 }
 
@@ -88,12 +89,12 @@ pub struct RunFreeing(pub Batch);
 pub struct Read {
     /// The batch.
     pub batch: Batch,
-    /// The inline bytes before the [`Outcome::Part`] that is wanted.
+    /// Always 0. It keeps its place in the layout.
     pub skip_bytes: u64,
 }
 
 /// What a batch has done.
-#[data(version = 2, release = 4, previous = RanV1)]
+#[data(version = 2, previous = RanV1)]
 pub struct Ran {
     /// Of the first [pieces](Unit::pieces) of its units. The others have not run.
     pub outcomes: Vec<Outcome>,
@@ -101,26 +102,8 @@ pub struct Ran {
     pub signals: Vec<Signal>,
     /// What a query has read, which it cannot count itself.
     pub reads: CountReads,
-    /// The steps that each of those outcomes has taken; none before release 4.
+    /// The steps that each of those outcomes has taken.
     pub steps: Vec<u64>,
-}
-
-/// [`Ran`] of release 3.
-#[data]
-pub struct RanV1 {
-    outcomes: Vec<Outcome>,
-    signals: Vec<Signal>,
-    reads: CountReads,
-}
-
-impl Upgrade<RanV1> for Ran {
-    fn up(RanV1 { outcomes, signals, reads }: RanV1) -> Self {
-        Self { outcomes, signals, reads, steps: Vec::new() }
-    }
-
-    fn down(&self) -> RanV1 {
-        RanV1 { outcomes: self.outcomes.clone(), signals: self.signals.clone(), reads: self.reads }
-    }
 }
 
 /// What has become of a unit.
@@ -128,7 +111,7 @@ impl Upgrade<RanV1> for Ran {
 pub enum Outcome {
     /// The reply, in RESP.
     Reply(Blob),
-    /// A part of a reply that is too long for one answer. It is the last outcome, and is sent only before release 4.
+    /// Never sent. It keeps its place in the layout.
     Part {
         /// All chunks, and some of the inline bytes.
         reply: Blob,

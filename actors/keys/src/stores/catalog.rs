@@ -1,7 +1,7 @@
 //! Catalog entity: all stores, with their access keys.
 
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Release, Table, data};
+use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::stores::Imports;
 use crate::stores::api::{
@@ -37,10 +37,6 @@ type Cx<'a> = Context<'a, Catalog>;
 
 impl Handle<AddStore> for Catalog {
     fn handle(&mut self, add: AddStore, cx: &mut Cx<'_>) -> Result<Store, AddStoreError> {
-        // Nodes of release 2 know no partitions, and refuse long records.
-        if cx.release() < Release(3) {
-            return Err(AddStoreError::Upgrade);
-        }
         if add.budget.is_some_and(|it| !is_allowed(it)) {
             return Err(AddStoreError::Memory);
         }

@@ -2,12 +2,10 @@
 
 use std::fmt;
 
-use entity::{Id, Offset, Release, Upgrade, data};
+use entity::{Id, Offset, data};
 
 use crate::stores::api::{Binary, Blob};
-
-/// The first release with shard channels, keyspace notifications and client-side caching.
-pub const EVENTS_RELEASE: Release = Release(4);
+use crate::stores::old_layouts::PublishedV1;
 
 /// The letters of `notify-keyspace-events`, in the order of their bits.
 const LETTERS: &str = "g$lshzxetdnKEm";
@@ -38,12 +36,12 @@ pub enum Topic {
     Channel(Binary),
     /// The channels that match a glob pattern.
     Pattern(Binary),
-    /// A shard channel. No pattern matches it. Nodes of release 3 cannot read this case.
+    /// A shard channel. No pattern matches it.
     Shard(Binary),
 }
 
 /// Messages of channels: an item of the stream that nodes with subscribers follow, and the command that publishes them.
-#[data(version = 2, release = 4, previous = PublishedV1)]
+#[data(version = 2, previous = PublishedV1)]
 #[derive(Default)]
 pub struct Published(pub Vec<(Audience, Binary, Blob)>);
 
@@ -149,20 +147,5 @@ impl EventClasses {
 impl fmt::Display for EventClasses {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&LETTERS.replace(|it| !self.has(it), "").replace(ALL_CLASSES, "A"))
-    }
-}
-
-/// `Published` in release 3.
-#[data]
-pub struct PublishedV1(Vec<(Binary, Blob)>);
-
-impl Upgrade<PublishedV1> for Published {
-    fn up(before: PublishedV1) -> Self {
-        Self(before.0.into_iter().map(|it| (Audience::Channel, it.0, it.1)).collect())
-    }
-
-    fn down(&self) -> PublishedV1 {
-        let known = self.0.iter().filter(|it| it.0 != Audience::Shard);
-        PublishedV1(known.map(|it| (it.1.clone(), it.2.clone())).collect())
     }
 }

@@ -22,7 +22,7 @@ impl Table for Imports {
     type Row = Time;
 }
 
-/// Takes a step in the import of a store. Each step can be repeated. It is sent from release 4 on.
+/// Takes a step in the import of a store. Each step can be repeated.
 #[data]
 pub struct ImportStore {
     /// The name that the store is to get.

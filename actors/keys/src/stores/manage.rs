@@ -133,8 +133,7 @@ impl Operation for CreateStore {
         };
         let partitions = if layout == Layout::Sharded { SHARDED_PARTITIONS } else { 1 };
         let add = AddStore { store: store.clone(), partitions, budget };
-        let added =
-            cx.if_supported(|cx| cx.call(&CATALOG, &add))?.ok_or(AddStoreError::Upgrade)??;
+        let added = cx.call(&CATALOG, &add)??;
         Ok(view(store, &added, Some(StoreUsage::default())))
     }
 }
@@ -175,8 +174,7 @@ impl Operation for ListStores {
     fn run(&self, cx: &mut Operating<'_>) -> Result<StoreList, Stop> {
         let limit = self.limit.items().min(PAGE_STORES_MAX);
         let page = PageStores { from: self.cursor.clone(), limit: u32::from(self.limit) + 1 };
-        let page = cx.if_supported(|cx| cx.ask(&CATALOG, &page))?.transpose()?;
-        let mut stores = page.map_or_default(|it| it.0);
+        let mut stores = cx.ask(&CATALOG, &page)??.0;
         let next = stores.get(limit).map(|it| it.0.clone());
         stores.truncate(limit);
         Ok(StoreList { stores: views(cx, stores)?, next })

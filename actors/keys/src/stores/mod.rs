@@ -5,7 +5,7 @@
 //!
 //! - [`api`]: contract of stores, with `store`, `slot`, `batch`, `events`, `blob` and `refusals`
 //! - `catalog`: the list of stores; [`manage`]: operations of operators; `import`: stores from a backup
-//! - `partition`: the entity with the keys
+//! - `partition`: the entity with the keys; [`old_layouts`]: its earlier layouts
 //! - [`commands`]: the commands of Redis
 //! - [`http`]: keys, transactions and leases over HTTP
 //! - [`service`]: service definition
@@ -21,6 +21,7 @@ pub mod http;
 mod import;
 mod limit;
 pub mod manage;
+pub mod old_layouts;
 pub mod partition;
 mod refusals;
 mod service;
@@ -32,11 +33,11 @@ pub mod workload;
 pub use catalog::{Catalog, Stores};
 pub use http::coordinator::{Coordinator, Transaction, Transactions, coordinator_of};
 pub use import::Imports;
-pub use partition::head::{Partition, PartitionV1};
+pub use partition::head::Partition;
 pub use partition::observers::Invalidations;
 pub use partition::rows::{
-    Chunks, Consumer, ConsumerV1, Consumers, Creations, Deadlines, Delivery, Element, Elements,
-    Garbage, Group, Groups, Hashes, Holders, Holding, Keys, Locks, Messages, Pending, Prepared,
-    Raw, Record, Refuse, Signals,
+    Chunks, Consumer, Consumers, Creations, Deadlines, Delivery, Element, Elements, Garbage, Group,
+    Groups, Hashes, Holders, Holding, Keys, Locks, Messages, Pending, Prepared, Raw, Record,
+    Refuse, Signals,
 };
 pub use service::service;

@@ -3,7 +3,7 @@
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::reply::RedirectStatus;
-use entity::{Id, Time, Upgrade, contract, data, event};
+use entity::{Id, Time, contract, data, event};
 
 use crate::links::code::LinkCode;
 pub use crate::links::refusals::{
@@ -141,9 +141,9 @@ pub struct Abandon {}
 pub struct Resolve {}
 
 /// Where a link leads, and how its visits are counted.
-#[data(version = 2, release = 3, previous = ResolvedV1)]
+#[data(version = 2)]
 pub struct Resolved {
-    /// Whose link it is; unknown until the cluster is finalized.
+    /// Whose link it is. It is always set.
     pub owner: Option<UserId>,
     /// Where.
     pub target: Target,
@@ -151,27 +151,6 @@ pub struct Resolved {
     pub status: RedirectStatus,
     /// Whether each visit has to count before it is redirected.
     pub is_limited: bool,
-}
-
-/// [`Resolved`] without the owner.
-#[data]
-pub struct ResolvedV1 {
-    /// [`Resolved::target`]
-    pub target: Target,
-    /// [`Resolved::status`]
-    pub status: RedirectStatus,
-    /// [`Resolved::is_limited`]
-    pub is_limited: bool,
-}
-
-impl Upgrade<ResolvedV1> for Resolved {
-    fn up(ResolvedV1 { target, status, is_limited }: ResolvedV1) -> Self {
-        Self { owner: None, target, status, is_limited }
-    }
-
-    fn down(&self) -> ResolvedV1 {
-        ResolvedV1 { target: self.target.clone(), status: self.status, is_limited: self.is_limited }
-    }
 }
 
 /// Asks for a link of one's own.

@@ -2,7 +2,7 @@
 
 use base::accounts::api::UserId;
 use entity::registry::Rows;
-use entity::{Answer, Caller, Context, Entity, Handle, Id, Never, Release, Time, data};
+use entity::{Answer, Caller, Context, Entity, Handle, Id, Never, Time, data};
 
 use crate::links::api::{
     Abandon, Change, Claim, ClaimError, CountVisits, DeleteLink, Expire, Forget, LinkError,
@@ -72,8 +72,7 @@ impl Details {
         self.visits += tally.visits();
         self.bots += tally.bots;
         self.hosts = statistics::count(tally, self.hosts, cx);
-        // Nodes of release 2 do not know the event.
-        if cx.release() >= Release(3) && tally.visits() > 0 {
+        if tally.visits() > 0 {
             cx.publish(&LinkVisited { owner: self.owner, code: cx.key(), visits: tally.visits() });
         }
     }

@@ -5,17 +5,16 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use entity::transaction::{Effects, Order, Range, Read, Scope, State, Transaction};
-use entity::{Caller, Context, Durability, Id, Key, Release, Table, Time};
+use entity::{Caller, Context, Data, Durability, Id, Key, Release, Table, Time};
 use keys::stores::api::PartitionId;
 use keys::stores::partition::rows::{ID_BYTES, Part, mix};
-use keys::stores::partition::tx::Tx;
-use keys::stores::{Elements, Partition};
+use keys::stores::partition::tx::{ROW_BYTES, Tx};
+use keys::stores::{Element, Elements, Partition};
 use resp::Reply;
 
 /// A partition in memory, which is swept only on demand.
 struct World {
     registry: entity::registry::Registry,
-    release: Release,
     head: Partition,
     rows: BTreeMap<Vec<u8>, Bytes>,
     /// Rows that the last turn has read, and written.
@@ -43,10 +42,10 @@ impl State for World {
 }
 
 impl World {
-    fn new(release: Release) -> Self {
+    fn new() -> Self {
         let registry = entity::service::registry(&[keys::stores::service()]);
         let (head, rows, read) = Default::default();
-        Self { registry, release, head, rows, read, written: 0, draws: 0 }
+        Self { registry, head, rows, read, written: 0, draws: 0 }
     }
 
     fn turn<T>(&mut self, work: impl FnOnce(&mut Tx<'_>) -> T) -> T {
@@ -57,7 +56,7 @@ impl World {
             caller: &Caller::Operator,
             now: Time(1_000_000),
             shard: 1,
-            release: self.release,
+            release: Release::NEWEST,
             settings: &self.registry.settings,
             events: &self.registry.events,
             state: self,
@@ -102,7 +101,16 @@ impl World {
     }
 
     fn has(&self, part: Part) -> bool {
-        self.rows.keys().any(|it| it[1] == Elements::TAG && it[2 + ID_BYTES] == part as u8)
+        self.rows.keys().any(|it| is_of(it, part))
+    }
+
+    /// Leaves the collections as older ones are stored: without the trees of their counts.
+    fn remove_trees(&mut self) {
+        let empty_bytes = Element::default().encoded(Release::NEWEST).len();
+        for (key, row) in self.rows.extract_if(.., |key, _| is_of(key, Part::Rank)) {
+            self.head.usage.memory_bytes -=
+                (ROW_BYTES + key[2..].len() + row.len() - empty_bytes) as u64;
+        }
     }
 
     /// Sweeps for one turn, and says whether garbage is left.
@@ -117,6 +125,10 @@ impl World {
         assert!((0..1_000).any(|_| !self.sweep()));
         assert_eq!((self.rows.len(), self.head.usage.memory_bytes), (0, 0));
     }
+}
+
+fn is_of(key: &[u8], part: Part) -> bool {
+    key[1] == Elements::TAG && key[2 + ID_BYTES] == part as u8
 }
 
 fn words(numbers: impl Iterator<Item = usize>) -> String {
@@ -146,7 +158,7 @@ fn read_the_middle(world: &mut World) -> usize {
 
 #[test]
 fn ranks_and_removals_touch_few_rows() {
-    let mut world = World::new(Release::NEWEST);
+    let mut world = World::new();
     world.call(&format!("ZADD small {}", words(0..256)));
     assert!(!world.has(Part::Rank));
     world.fill(12);
@@ -166,16 +178,13 @@ fn ranks_and_removals_touch_few_rows() {
 }
 
 #[test]
-fn collections_of_release_3_are_counted_once() {
-    let mut world = World::new(Release(3));
-    world.fill(14);
-    world.call("ZREMRANGEBYRANK z 12000 -1");
-    world.call("LTRIM l 0 11999");
-    assert!(read_the_middle(&mut world) > 5_000);
+fn collections_without_a_tree_are_counted_once() {
+    let mut world = World::new();
+    world.fill(12);
+    world.remove_trees();
     assert!(!world.has(Part::Rank) && !world.has(Part::Hole));
 
-    world.release = Release::NEWEST;
-    read_the_middle(&mut world);
+    assert!(read_the_middle(&mut world) > 5_000);
     assert!(read_the_middle(&mut world) < 300);
     world.check("ZRANGE z 0 -1", names(0..12_000));
     world.check("LRANGE l 0 -1", names(0..12_000));
@@ -183,9 +192,12 @@ fn collections_of_release_3_are_counted_once() {
 
 #[test]
 fn sorted_sets_follow_a_model() {
-    let (mut world, mut scores) = (World::new(Release(3)), BTreeMap::new());
+    let (mut world, mut scores) = (World::new(), BTreeMap::new());
     for round in 0..40 {
-        world.release = if round < 4 { Release(3) } else { Release::NEWEST };
+        if round == 4 {
+            assert!((0..1_000).any(|_| !world.sweep()));
+            world.remove_trees();
+        }
         // Names have equally many digits, so they sort as numbers.
         let added: Vec<_> =
             (0..900).map(|_| (10_000 + world.below(9_000), world.below(500))).collect();
@@ -230,7 +242,7 @@ fn long_members_with_one_beginning_are_in_the_order_of_their_bytes() {
         _ => format!("{}{it:04}", "c".repeat(512)),
     };
     let all = |numbers: &[usize]| Reply::array(numbers.iter().map(|it| Reply::bulk(name(*it))));
-    let mut world = World::new(Release::NEWEST);
+    let mut world = World::new();
     let pairs: Vec<_> = (0..1_180).map(|it| format!("0 {}", name(it))).collect();
     world.call(&format!("ZADD z {}", pairs.join(" ")));
     world.check("ZRANGE z 0 -1", all(&(0..1_180).collect::<Vec<_>>()));
@@ -247,7 +259,7 @@ fn long_members_with_one_beginning_are_in_the_order_of_their_bytes() {
 
 #[test]
 fn floats_are_added_in_all_their_digits() {
-    let mut world = World::new(Release::NEWEST);
+    let mut world = World::new();
     let cases = [
         ("9007199254740993", "1", "9007199254740994"),
         ("0.1", "0.2", "0.3"),
@@ -262,7 +274,7 @@ fn floats_are_added_in_all_their_digits() {
 
 #[test]
 fn lists_follow_a_model() {
-    let (mut world, mut model) = (World::new(Release::NEWEST), Vec::new());
+    let (mut world, mut model) = (World::new(), Vec::new());
     for round in 0..30 {
         let (own, added) = (round * 1_000, round * 1_000 + 1..round * 1_000 + 900);
         if world.below(2) == 0 {
@@ -299,7 +311,7 @@ fn lists_follow_a_model() {
 
 #[test]
 fn fields_are_hidden_when_more_expire_than_a_turn_removes() {
-    let mut world = World::new(Release::NEWEST);
+    let mut world = World::new();
     for name in 5_000..9_000 {
         world.call(&format!("HSET h {name} 7"));
         world.call(&format!("HPEXPIRE h 1 FIELDS 1 {name}"));

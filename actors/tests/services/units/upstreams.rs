@@ -1,13 +1,13 @@
 //! Unit tests of the service `upstreams`.
 
-mod released {
-    use entity::{Data, Release, Upgrade};
+mod old_layouts {
+    use entity::Data;
     use serde::de::DeserializeOwned;
-    use upstreams::upstreams::api::{SetUpstream, StoredUpstream, UpstreamList};
+    use upstreams::upstreams::api::{SetUpstream, StoredUpstream};
     use upstreams::upstreams::catalog::PreviousUpstream;
 
-    /// Checks the bytes that release 3 has written for a type, in both directions.
-    fn check_released<T: Data + DeserializeOwned>(name: &str) {
+    /// Checks the values of the golden bytes of a type's first layout.
+    fn check_first_layout<T: Data + DeserializeOwned>(name: &str) {
         let (golden, start) = (
             include_str!("../../../upstreams/src/upstreams/golden/wire.hex"),
             format!("{name} v1 "),
@@ -17,40 +17,32 @@ mod released {
         assert!(!lines.is_empty(), "{name} has no lines");
         for (hex, json) in lines {
             let value: T = serde_json::from_str(json).expect("new fields have defaults");
-            let bytes = value.encoded(Release(3));
-            assert_eq!(entity::digest::hex(&bytes), hex, "{json}");
+            let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).expect("hexadecimal");
+            let bytes: Vec<_> = (0..hex.len()).step_by(2).map(byte).collect();
             assert_eq!(T::decode(&bytes).ok(), Some(value));
         }
     }
 
     #[test]
-    fn upstreams_of_release_3_keep_their_values_and_their_bytes() {
-        check_released::<PreviousUpstream>("PreviousUpstream");
-        check_released::<SetUpstream>("SetUpstream");
-        check_released::<StoredUpstream>("StoredUpstream");
-        check_released::<UpstreamList>("UpstreamList");
-    }
-
-    #[test]
-    fn only_what_release_3_can_serve_has_its_layout() {
-        let plain = SetUpstream::new("a", "a.example", "http://a");
-        assert_eq!(plain.in_release_3().map(Upgrade::up), Some(plain.clone()));
-        let changes: [fn(&mut SetUpstream); 4] = [
-            |it| it.routes[0].https = true,
-            |it| it.routes[0].is_compressed = true,
-            |it| it.routes[0].host = "*.example".into(),
-            |it| it.servers[0].url = "unix:/run/a.sock".into(),
-        ];
-        for change in changes {
-            let mut newer = plain.clone();
-            change(&mut newer);
-            assert_eq!((newer.check(), newer.in_release_3()), (Ok(()), None));
-        }
+    fn older_upstreams_keep_their_values() {
+        check_first_layout::<PreviousUpstream>("PreviousUpstream");
+        check_first_layout::<SetUpstream>("SetUpstream");
+        check_first_layout::<StoredUpstream>("StoredUpstream");
     }
 }
 
 mod validation {
+    use upstreams::upstreams::api::SetUpstream;
     use upstreams::upstreams::validation::{is_path, is_url};
+
+    #[test]
+    fn https_compression_wildcards_and_unix_sockets_are_valid() {
+        let mut upstream = SetUpstream::new("a", "*.example", "unix:/run/a.sock");
+        assert_eq!(upstream.check(), Ok(()));
+        upstream = SetUpstream::new("a", "a.example", "http://a");
+        (upstream.routes[0].https, upstream.routes[0].is_compressed) = (true, true);
+        assert_eq!(upstream.check(), Ok(()));
+    }
 
     #[test]
     fn urls_and_paths_are_checked() {

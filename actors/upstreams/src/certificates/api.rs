@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base::jobs::api::QueueId;
-use entity::{Release, Stream, Time, contract, data};
+use entity::{Stream, Time, contract, data};
 
 pub use crate::certificates::refusals::CertificateError;
 use crate::upstreams::api::CatalogId;
@@ -42,9 +42,6 @@ pub const CERTIFICATES_MAX: usize = 100;
 
 /// Largest chain with its key, in bytes. Those of Let's Encrypt have about 2,500.
 pub const CHAIN_BYTES_MAX: usize = 8_000;
-
-/// From this release on, the catalog has wildcard hosts and keeps each [`OrderAttempt`].
-pub const ATTEMPTS_SINCE: Release = Release(4);
 
 /// The queue of orders. The payload of a job is the host, as JSON.
 pub fn orders_queue() -> QueueId {
@@ -195,7 +192,7 @@ pub enum CertificateOwner {
 #[data]
 #[derive(Default)]
 pub struct OrderDetails {
-    /// By host, at most [`CERTIFICATES_MAX`]. Orders of earlier releases have none.
+    /// By host, at most [`CERTIFICATES_MAX`]. Older orders have none.
     pub owners: BTreeMap<String, CertificateOwner>,
     /// Key authorizations, each a token, a dot and a thumbprint; at most [`CERTIFICATES_MAX`].
     pub answers: Vec<String>,

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use base::jobs::api::{JobId, NewJob};
 use entity::registry::{Items, Rows};
-use entity::sealing::{Credentials, SEALED_SINCE, is_sealed};
+use entity::sealing::{Credentials, is_sealed};
 use entity::{Answer, Backoff, Context, Entity, Handle, Never, Table, data};
 
 use crate::certificates::api::{
-    ATTEMPTS_SINCE, AcmeAccount, AdoptAcmeDirectory, CERTIFICATES_MAX, CHAIN_BYTES_MAX,
-    CertificateCatalogs, CertificateChanges, CertificateError, CertificateKeys, CertificateList,
-    CertificateOwner, CertificateView, DeleteCertificate, ForgetAcmeAccount, HostKeys,
-    KeepAcmeAccount, ListCertificates, OrderAttempt, OrderCertificate, OrderDetails, OrderProgress,
+    AcmeAccount, AdoptAcmeDirectory, CERTIFICATES_MAX, CHAIN_BYTES_MAX, CertificateCatalogs,
+    CertificateChanges, CertificateError, CertificateKeys, CertificateList, CertificateOwner,
+    CertificateView, DeleteCertificate, ForgetAcmeAccount, HostKeys, KeepAcmeAccount,
+    ListCertificates, OrderAttempt, OrderCertificate, OrderDetails, OrderProgress,
     OrderRouteCertificate, ReadCertificateKeys, ReadOrderDetails, RenewCertificate, ReportAttempt,
     ReportOrder, ScheduleRenewal, orders_queue,
 };
@@ -35,7 +35,7 @@ const ERROR_CHARS_MAX: usize = 500;
 #[data]
 #[derive(Default)]
 pub(super) struct CertificateCatalog {
-    /// The account up to release 3.
+    /// Where older catalogs have the account.
     account: Option<AcmeAccount>,
 }
 
@@ -72,7 +72,7 @@ impl Table for Accounts {
         Some(|row, visit| visit("ACME account", &mut row.credentials));
 }
 
-/// The latest order by host. Orders of earlier releases have no row.
+/// The latest order by host. Older orders have no row.
 pub(super) enum Attempts {}
 
 impl Table for Attempts {
@@ -82,7 +82,7 @@ impl Table for Attempts {
     type Row = OrderAttempt;
 }
 
-/// The owner by host. Orders of earlier releases have no row.
+/// The owner by host. Older orders have no row.
 pub(super) enum Owners {}
 
 impl Table for Owners {
@@ -111,9 +111,7 @@ impl Handle<OrderCertificate> for CertificateCatalog {
             return Err(CertificateError::RateLimited);
         }
 
-        if cx.release() >= ATTEMPTS_SINCE
-            && cx.get::<Owners>(&host) != Some(CertificateOwner::Operator)
-        {
+        if cx.get::<Owners>(&host) != Some(CertificateOwner::Operator) {
             cx.put::<Owners>(&host, &CertificateOwner::Operator);
             cx.append::<CertificateChanges>(&());
         }
@@ -131,7 +129,7 @@ impl Handle<OrderRouteCertificate> for CertificateCatalog {
             return add(host, CertificateOwner::Route, cx).map(drop);
         };
         if cx.get::<Owners>(&host).is_none() {
-            // In earlier releases only operators ordered.
+            // An order without an owner is that of an operator.
             Handle::<OrderCertificate>::handle(self, OrderCertificate { host }, cx)?;
         } else if is_due(&row, cx) {
             order(row, cx);
@@ -195,7 +193,7 @@ fn report(
         }
     }
     cx.put::<Hosts>(&host, &row);
-    if let Some(attempt) = attempt.filter(|_| cx.release() >= ATTEMPTS_SINCE) {
+    if let Some(attempt) = attempt {
         cx.put::<Attempts>(&host, &attempt);
     }
 
@@ -262,7 +260,7 @@ impl Handle<KeepAcmeAccount> for CertificateCatalog {
         if known.is_none() && !it.0.credentials.is_empty() {
             self.account = Some(it.0.clone());
         }
-        if let Some(account) = self.account.take_if(|_| cx.release() >= SEALED_SINCE) {
+        if let Some(account) = self.account.take() {
             cx.put::<Accounts>(&(), &account);
         }
         Ok(known.unwrap_or(it.0))
@@ -311,16 +309,11 @@ fn add(
     {
         return Err(CertificateError::Host);
     }
-    if host.starts_with('*') && cx.release() < ATTEMPTS_SINCE {
-        return Err(CertificateError::NotFinalized);
-    }
     if all(cx).len() == CERTIFICATES_MAX {
         return Err(CertificateError::Full);
     }
 
-    if cx.release() >= ATTEMPTS_SINCE {
-        cx.put::<Owners>(&host, &owner);
-    }
+    cx.put::<Owners>(&host, &owner);
     let view = CertificateView { host, expires_at: None, renews_at: None, error: None };
     Ok(order(HostKeys { view, issued: None, challenge: None, failures: 0 }, cx))
 }
@@ -340,10 +333,8 @@ fn renew(row: HostKeys, cx: &mut Cx<'_>) {
 
 fn delete(host: &String, cx: &mut Cx<'_>) {
     cx.remove::<Hosts>(host);
-    if cx.release() >= ATTEMPTS_SINCE {
-        cx.remove::<Attempts>(host);
-        cx.remove::<Owners>(host);
-    }
+    cx.remove::<Attempts>(host);
+    cx.remove::<Owners>(host);
     cx.append::<CertificateChanges>(&());
 }
 

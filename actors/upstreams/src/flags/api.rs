@@ -4,9 +4,9 @@ use entity::{contract, data};
 
 pub use crate::flags::access::visible_flags;
 pub use crate::flags::evaluation::{Evaluation, EvaluationContext, Reason};
+use crate::flags::old_layouts::SetFlagV1;
 pub use crate::flags::operand::Operand;
 pub use crate::flags::refusals::FlagError;
-pub use crate::flags::released::{FlagListV1, SetFlagV1};
 use crate::json::AnyJson;
 use crate::syntax::number;
 use crate::upstreams::api::CatalogId;
@@ -40,7 +40,7 @@ pub const FLAGS_BYTES_MAX: usize = 900_000;
 pub const FLAGS_SCOPE: &str = "flags";
 
 /// Creates or replaces a flag: it holds on all nodes within a second.
-#[data(version = 2, release = 4, previous = SetFlagV1)]
+#[data(version = 2, previous = SetFlagV1)]
 pub struct SetFlag {
     /// Its key: at most 100 letters, digits, `_`, `-` and `.`.
     pub key: String,
@@ -106,7 +106,7 @@ pub struct DeleteFlag {
 pub struct ListFlags {}
 
 /// Flags.
-#[data(version = 2, release = 4, previous = FlagListV1)]
+#[data(version = 2)]
 pub struct FlagList {
     /// At most [`FLAGS_MAX`], by key.
     pub flags: Vec<SetFlag>,

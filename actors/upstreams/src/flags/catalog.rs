@@ -15,6 +15,9 @@ type Cx<'a> = Context<'a, FlagCatalog>;
 /// Longest key, in characters.
 const KEY_CHARS_MAX: usize = 100;
 
+/// What an absent `targeting` takes in the layout. The stored total leaves it out, since older flags lack the field.
+const NO_TARGETING_BYTES: u64 = 9;
+
 /// All flags; they are in a table.
 #[data]
 #[derive(Default)]
@@ -46,9 +49,6 @@ impl Handle<SetFlag> for FlagCatalog {
             return Err(FlagError::Size);
         }
         flag.check()?;
-        if flag.targeting.is_some() && cx.release() < SetFlag::RELEASE {
-            return Err(FlagError::NotFinalized);
-        }
         let before = find(&flag.key, cx).map(|it| it.bytes());
         let count = self.count + u64::from(before.is_none());
         let bytes = self.bytes.saturating_sub(before.unwrap_or(0)) + flag.bytes();
@@ -88,9 +88,8 @@ impl Answer<ReadFlag> for FlagCatalog {
 
 impl SetFlag {
     fn bytes(&self) -> u64 {
-        // The stored total has counted flags without targeting in their first layout.
-        let release = if self.targeting.is_some() { Self::RELEASE } else { Release(1) };
-        self.encoded(release).len() as u64
+        let uncounted = if self.targeting.is_some() { 0 } else { NO_TARGETING_BYTES };
+        self.encoded(Release::NEWEST).len() as u64 - uncounted
     }
 
     fn check(&self) -> Checked {

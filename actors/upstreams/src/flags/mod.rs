@@ -3,7 +3,7 @@
 //! - [`api`]: contract, with all `refusals`
 //! - `catalog`: entity with all flags; `evaluation`: from a context to a variant; `access`: who may evaluate
 //! - `targeting`: flagd's rule language, with its `operand` values and its `extensions`
-//! - `released`: earlier layouts
+//! - [`old_layouts`]: earlier layouts
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
@@ -12,9 +12,9 @@ pub mod api;
 mod catalog;
 mod evaluation;
 mod extensions;
+pub mod old_layouts;
 mod operand;
 mod refusals;
-mod released;
 mod service;
 pub mod targeting;
 #[cfg(feature = "simulated")]

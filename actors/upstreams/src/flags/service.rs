@@ -14,7 +14,7 @@ pub fn service() -> Service {
     let routes = [
         Route::query::<ListFlags>("/v1/operator/flags", only),
         Route::query::<ReadFlag>(path, only),
-        Route::operation::<SetFlag>(Method::Put, path),
+        Route::command::<SetFlag>(Method::Put, path, only),
         Route::command::<DeleteFlag>(Method::Delete, path, only),
     ];
     let service = Service::new("flags").entity::<FlagCatalog>();

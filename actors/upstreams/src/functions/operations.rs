@@ -35,14 +35,12 @@ pub fn deploy(
     }
     let pins = pins(&add.name, cx)?;
     let guarded = AddUnlessPinned { add, pinned: pins.keys().copied().collect() };
-    match cx.if_supported(|cx| Ok(cx.call(&CatalogId::ONLY, &guarded)??))? {
-        Some(VersionAddition::Added(function)) => Ok(function),
-        Some(VersionAddition::Pinned(version)) => Err(Stop::Refused(REFUSED.because(format!(
+    match cx.call(&CatalogId::ONLY, &guarded)?? {
+        VersionAddition::Added(function) => Ok(function),
+        VersionAddition::Pinned(version) => Err(Stop::Refused(REFUSED.because(format!(
             "A new version would remove version {version}, which the upstream {} names. Change that upstream first.",
             pins[&version]
         )))),
-        // An upload makes one version, so only one of the two commands can take effect.
-        None => Ok(cx.call(&CatalogId::ONLY, &guarded.add)??),
     }
 }
 

@@ -58,7 +58,7 @@ contract! {
         }
         queries {
             1: ListIdentities -> IdentityList,
-            2: ReadGeneratedPasswords -> GeneratedPasswords | PasswordlessError,
+            2: ReadGeneratedPasswords -> GeneratedPasswords,
         }
     }
 }
@@ -243,7 +243,7 @@ pub struct ExpireGeneratedPassword {
     pub password_hash: PasswordHash,
 }
 
-/// Asks for the generated passwords of an account. Refused until the cluster is finalized.
+/// Asks for the generated passwords of an account.
 #[data]
 pub struct ReadGeneratedPasswords {}
 

@@ -2,7 +2,7 @@
 
 use base::accounts::api::UserId;
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Release, Table, Time, data};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Table, Time, data};
 
 use crate::identities::api::{
     AddIdentity, ExpireTicket, ForgetNonce, Identities, IdentityError, IdentityOwnerId,
@@ -10,9 +10,6 @@ use crate::identities::api::{
     ReadTicket, ReleaseIdentity, RestoreTicket, SpendNonce, TICKET_TTL, Ticket, TradeTicket,
     UseTicket,
 };
-
-/// The first release that knows the wake-up [`ForgetNonce`].
-const NONCES_SINCE: Release = Release(4);
 
 type Cx<'a> = Context<'a, Identity>;
 
@@ -135,9 +132,6 @@ impl Handle<ReleaseIdentity> for Identity {
 
 impl Handle<SpendNonce> for Identity {
     fn handle(&mut self, spend: SpendNonce, cx: &mut Cx<'_>) -> Result<(), NonceError> {
-        if cx.release() < NONCES_SINCE {
-            return Err(NonceError::NotFinalized);
-        }
         if cx.get::<Nonces>(&spend.nonce).is_some() {
             return Err(NonceError::Spent);
         }

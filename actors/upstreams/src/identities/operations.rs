@@ -11,8 +11,8 @@ use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::identities::api::{
     AddIdentity, IDENTITIES_MAX, IdentityError, IdentityId, IdentityOwnerId, IssueTicket,
-    LinkTicket, LinkedIdentity, ListIdentities, NonceError, ReadTicket, SpendNonce, TICKET_COOKIE,
-    Ticket, UseTicket,
+    LinkTicket, LinkedIdentity, ListIdentities, ReadTicket, SpendNonce, TICKET_COOKIE, Ticket,
+    UseTicket,
 };
 use crate::identities::registration::complete_registration;
 
@@ -59,7 +59,7 @@ pub fn issue_ticket(
 ///
 /// # Errors
 ///
-/// [`NonceError`]
+/// [`NonceError`](crate::identities::api::NonceError)
 pub fn spend_nonce(
     subject: [&str; 2],
     nonce: &str,
@@ -67,8 +67,7 @@ pub fn spend_nonce(
     cx: &mut Operating<'_>,
 ) -> Result<(), Stop> {
     let command = SpendNonce { nonce: digest_id(&[nonce]), until };
-    let spent = cx.if_supported(|cx| cx.call(&IdentityId(digest_id(&subject)), &command))?;
-    Ok(spent.ok_or(NonceError::NotFinalized)??)
+    Ok(cx.call(&IdentityId(digest_id(&subject)), &command)??)
 }
 
 fn digest_id(words: &[&str]) -> Id {

@@ -2,7 +2,7 @@
 
 use base::accounts::api::{PasswordHash, ReplacePasswordHash};
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Release, Table};
+use entity::{Answer, Context, Entity, Handle, Never, Table};
 
 use crate::identities::api::{
     AddIdentity, ExpireGeneratedPassword, GENERATED_PASSWORDS_MAX, GeneratedPasswords,
@@ -11,9 +11,6 @@ use crate::identities::api::{
     SetTemporaryPassword, TEMPORARY_PASSWORD_TTL, UnlinkAllIdentities, UnlinkIdentity,
     UnlinkSpareIdentity,
 };
-
-/// The first release that keeps an account without a password from unlinking its last identity.
-const PASSWORDLESS_SINCE: Release = Release(4);
 
 type Cx<'a> = Context<'a, IdentityList>;
 
@@ -122,13 +119,8 @@ impl Handle<ExpireGeneratedPassword> for IdentityList {
 }
 
 impl Answer<ReadGeneratedPasswords> for IdentityList {
-    fn answer(
-        &self,
-        _: ReadGeneratedPasswords,
-        cx: &Cx<'_>,
-    ) -> Result<GeneratedPasswords, PasswordlessError> {
-        let none = || (cx.release() >= PASSWORDLESS_SINCE).then(GeneratedPasswords::default);
-        cx.get::<Generated>(&()).or_else(none).ok_or(PasswordlessError::NotFinalized)
+    fn answer(&self, _: ReadGeneratedPasswords, cx: &Cx<'_>) -> Result<GeneratedPasswords, Never> {
+        Ok(cx.get::<Generated>(&()).unwrap_or_default())
     }
 }
 

@@ -131,6 +131,6 @@ fn generated_hash(user: UserId, cx: &mut Operating<'_>) -> Result<Option<Passwor
     if hash == PasswordHash::NONE {
         return Ok(Some(hash));
     }
-    let noted = cx.if_supported(|cx| cx.ask(&IdentityOwnerId(user), &ReadGeneratedPasswords {}))?;
-    Ok(matches!(noted, Some(Ok(it)) if it.password_hashes.contains(&hash)).then_some(hash))
+    let noted = cx.ask(&IdentityOwnerId(user), &ReadGeneratedPasswords {})??;
+    Ok(noted.password_hashes.contains(&hash).then_some(hash))
 }

@@ -17,8 +17,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::identities::api::{
     AddIdentity, IdentityError, IdentityOwnerId, IssueTicket, LinkedIdentity,
-    NoteGeneratedPassword, NoteRegistration, PasswordlessError, ReadGeneratedPasswords,
-    ReadIdentityUser, ReadRegistration, RestoreTicket, Ticket, UnlinkAllIdentities, UseTicket,
+    NoteGeneratedPassword, NoteRegistration, PasswordlessError, ReadIdentityUser, ReadRegistration,
+    RestoreTicket, Ticket, UnlinkAllIdentities, UseTicket,
 };
 use crate::identities::operations::{owner, read_ticket, ticket_cookie};
 
@@ -108,10 +108,6 @@ fn unlinked_ticket(cookies: Option<&str>, cx: &mut Operating<'_>) -> Result<Tick
     if owner(&ticket, cx)?.is_some() {
         return Err(IdentityError::Taken.into());
     }
-    // The account has no id yet, and any entity of the kind knows whether the cluster is finalized.
-    let any = IdentityOwnerId(UserId(ticket.issued.shown.identity.0));
-    let known = cx.if_supported(|cx| cx.ask(&any, &ReadGeneratedPasswords {}))?;
-    known.ok_or(PasswordlessError::NotFinalized)??;
     Ok(ticket)
 }
 
@@ -171,7 +167,7 @@ fn list_identity(
 
 fn begun(ticket: &Ticket, cx: &mut Operating<'_>) -> Result<Option<NoteRegistration>, Stop> {
     let identity = ticket.issued.shown.identity;
-    Ok(cx.if_supported(|cx| cx.ask(&identity, &ReadRegistration {}))?.and_then(Result::ok))
+    Ok(cx.ask(&identity, &ReadRegistration {})?.ok())
 }
 
 impl NoteRegistration {

@@ -6,8 +6,8 @@ pub use crate::upstreams::definition::{
     Balancing, Canary, CircuitBreaker, ClientKey, HealthCheck, Mirror, SetUpstream,
     UpstreamProtocol, UpstreamRelease, UpstreamServer,
 };
+use crate::upstreams::old_layouts::StoredUpstreamV1;
 pub use crate::upstreams::refusals::UpstreamError;
-pub use crate::upstreams::released::{SetUpstreamV1, StoredUpstreamV1, UpstreamListV1};
 pub use crate::upstreams::route::{
     ApiKeyRule, FieldAction, FieldRule, HeaderMatch, HeaderRule, JwtRule, ProxyRoute, RedirectRule,
     WafMode, WafRule,
@@ -83,7 +83,7 @@ pub struct UpstreamChange {
 }
 
 /// An upstream as it holds now.
-#[data(version = 2, release = 4, previous = StoredUpstreamV1)]
+#[data(version = 2, previous = StoredUpstreamV1)]
 pub struct StoredUpstream {
     /// Grows with each change.
     pub revision: Offset,
@@ -149,7 +149,7 @@ pub enum AbortReason {
 pub struct ListUpstreams {}
 
 /// Upstreams.
-#[data(version = 2, release = 4, previous = UpstreamListV1)]
+#[data(version = 2)]
 pub struct UpstreamList {
     /// At most [`UPSTREAMS_MAX`], by name.
     pub upstreams: Vec<StoredUpstream>,

@@ -2,7 +2,7 @@
 
 use entity::registry::{Items, Rows};
 use entity::sealing::Credentials;
-use entity::{Answer, Context, Data, Entity, Handle, Never, Table, data};
+use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::syntax::is_name;
 use crate::upstreams::api::{
@@ -10,7 +10,7 @@ use crate::upstreams::api::{
     RollBackUpstream, SetUpstream, SetUpstreamRelease, StoredUpstream, UPSTREAMS_MAX,
     UpstreamChange, UpstreamChanges, UpstreamError, UpstreamList, UpstreamRelease,
 };
-use crate::upstreams::released::PreviousUpstreamV1;
+use crate::upstreams::old_layouts::PreviousUpstreamV1;
 
 type Cx<'a> = Context<'a, Catalog>;
 
@@ -22,7 +22,7 @@ pub(super) struct Catalog {}
 impl Entity for Catalog {
     type Kind = Catalogs;
     type Tables = (Rows<Current>, Rows<Previous>, Items<UpstreamChanges>);
-    // Upstreams that have reached their limit in the layout of release 3 are longer in that of today.
+    // The limit of an upstream leaves out some bytes of each route.
     const HAS_LONG_ANSWERS: bool = true;
 }
 
@@ -57,7 +57,7 @@ impl Table for Previous {
 }
 
 /// An upstream as it was before its last change.
-#[data(version = 2, release = 4, previous = PreviousUpstreamV1)]
+#[data(version = 2, previous = PreviousUpstreamV1)]
 pub struct PreviousUpstream {
     pub(super) upstream: Option<SetUpstream>,
 }
@@ -69,9 +69,6 @@ impl Handle<SetUpstream> for Catalog {
         cx: &mut Cx<'_>,
     ) -> Result<StoredUpstream, UpstreamError> {
         it.check()?;
-        if cx.release() < SetUpstream::RELEASE && it.in_release_3().is_none() {
-            return Err(UpstreamError::NotFinalized);
-        }
         // A repeat keeps the way back.
         if let Ok(same) = find(&it.name, cx)
             && same.upstream == it

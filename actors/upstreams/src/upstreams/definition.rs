@@ -3,10 +3,11 @@
 use entity::data;
 
 use crate::syntax::number;
-use crate::upstreams::api::{HeaderMatch, ProxyRoute, SetUpstreamV1};
+use crate::upstreams::api::{HeaderMatch, ProxyRoute};
+use crate::upstreams::old_layouts::SetUpstreamV1;
 
 /// Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes.
-#[data(version = 2, release = 4, previous = SetUpstreamV1)]
+#[data(version = 2, previous = SetUpstreamV1)]
 pub struct SetUpstream {
     /// 1 to 63 characters of a-z, 0-9, `_` and `-`.
     pub name: String,

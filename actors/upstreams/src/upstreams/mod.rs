@@ -3,15 +3,15 @@
 //! - [`api`]: contract, with all `refusals`
 //! - `definition`, `route`: fields of an upstream; `validation`: the values that they may have
 //! - `catalog`: entity with all upstreams
-//! - `released`: layouts of release 3
+//! - [`old_layouts`]: earlier layouts
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
 pub mod api;
 pub mod catalog;
 mod definition;
+pub mod old_layouts;
 mod refusals;
-pub mod released;
 mod route;
 mod service;
 pub mod validation;

@@ -21,7 +21,7 @@ pub fn service() -> Service {
     ];
     let upstreams = Permission::of("upstreams").naming(&["version"]);
     // A route can take over any host, and with it the tokens of its clients.
-    let set = Route::operation::<SetUpstream>(Put, path).scope(Permission::ALL);
+    let set = Route::command::<SetUpstream>(Put, path, only).scope(Permission::ALL);
     let service = Service::new("upstreams").entity::<Catalog>().route(set);
     routes.into_iter().map(|it| it.scope(upstreams)).fold(service, Service::route)
 }

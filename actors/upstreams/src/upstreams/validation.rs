@@ -12,6 +12,9 @@ use crate::upstreams::api::{
 /// Longest path, and longest value of a header, in bytes.
 const TEXT_BYTES_MAX: usize = 1_024;
 
+/// Bytes of each route, and of each rule for JWTs, that older upstreams lack. They do not count, so that those still fit.
+const UNCOUNTED_BYTES: usize = 16;
+
 /// Longest path of a Unix socket, in bytes. Source: `sun_path` in unix(7).
 const SOCKET_PATH_BYTES_MAX: usize = 107;
 
@@ -34,9 +37,10 @@ impl SetUpstream {
     ///
     /// [`UpstreamError::Size`], [`UpstreamError::Invalid`]
     pub fn check(&self) -> Result<(), UpstreamError> {
-        // What has fitted in release 3 still does.
-        let release = if self.in_release_3().is_some() { Release(3) } else { Release::NEWEST };
-        if self.encoded(release).len() > UPSTREAM_BYTES_MAX {
+        let uncounted =
+            self.routes.iter().map(|it| 1 + usize::from(it.jwt.is_some())).sum::<usize>()
+                * UNCOUNTED_BYTES;
+        if self.encoded(Release::NEWEST).len() - uncounted > UPSTREAM_BYTES_MAX {
             return Err(UpstreamError::Size);
         }
         need(is_name(&self.name), "name", NAME)?;

@@ -2,7 +2,7 @@
 
 use base::jobs::api::QueueId;
 use base::page::PageLimit;
-use entity::{Id, Offset, Release, Time, contract, data};
+use entity::{Id, Offset, Time, contract, data};
 
 use crate::json::AnyJson;
 use crate::syntax::number;
@@ -59,9 +59,6 @@ contract! {
         }
     }
 }
-
-/// The first release that has webhooks.
-pub const WEBHOOKS_SINCE: Release = Release(4);
 
 /// Most webhooks. A node has room for the running jobs of all of them.
 pub const WEBHOOKS_MAX: u32 = 50;

@@ -12,8 +12,8 @@ use crate::webhooks::api::{
     DeleteWebhook, DeleteWriteCheck, DisableWebhook, ExpirePayloads, ListWebhooks, ListWriteChecks,
     LoadWebhooks, LoadedWebhooks, PATTERNS_MAX, RETRIES_MAX, RETRY_SECONDS_MAX, RUNNING_MAX,
     ReadWebhook, ReadWebhookSecret, SetWriteCheck, StoreWebhook, StoreWebhookSecret, StoredWebhook,
-    WEBHOOKS_MAX, WEBHOOKS_SINCE, Webhook, WebhookCatalogs, WebhookError, WebhookList,
-    WebhookSecret, WebhookSettings, WriteCheck, WriteCheckList,
+    WEBHOOKS_MAX, Webhook, WebhookCatalogs, WebhookError, WebhookList, WebhookSecret,
+    WebhookSettings, WriteCheck, WriteCheckList,
 };
 
 type Cx<'a> = Context<'a, WebhookCatalog>;
@@ -71,7 +71,6 @@ impl Stream for WebhookChanges {
 impl Handle<StoreWebhook> for WebhookCatalog {
     fn handle(&mut self, it: StoreWebhook, cx: &mut Cx<'_>) -> Result<Webhook, WebhookError> {
         let StoreWebhook { name, mut settings, secret } = it;
-        check_release(cx)?;
         need(is_name(&name), "name", NAME)?;
         settings.url = normalize(&settings.url).unwrap_or_default();
         settings.check()?;
@@ -133,7 +132,6 @@ impl Handle<StoreWebhookSecret> for WebhookCatalog {
 impl Handle<SetWriteCheck> for WebhookCatalog {
     fn handle(&mut self, it: SetWriteCheck, cx: &mut Cx<'_>) -> Result<WriteCheck, WebhookError> {
         let SetWriteCheck { subject, function, on_failure, timeout_ms } = it;
-        check_release(cx)?;
         need(is_name(&function), "function", NAME)?;
         within(timeout_ms, CHECK_MS_MIN, CHECK_MS_MAX, "timeout_ms")?;
 
@@ -204,10 +202,6 @@ impl WebhookSettings {
             .iter()
             .try_for_each(|it| within(*it, 1, RETRY_SECONDS_MAX, "retry_seconds"))
     }
-}
-
-fn check_release(cx: &Cx<'_>) -> Result<(), WebhookError> {
-    if cx.release() < WEBHOOKS_SINCE { Err(WebhookError::NotFinalized) } else { Ok(()) }
 }
 
 fn find(name: &String, cx: &Cx<'_>) -> Result<StoredWebhook, WebhookError> {

@@ -175,8 +175,7 @@ impl Operation for SetWriteCheck {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<WriteCheck, Stop> {
         cx.ask(&CatalogId::ONLY, &LoadFunction { name: self.function.clone(), version: None })??;
-        let set = cx.if_supported(|cx| cx.call(&CatalogId::ONLY, self))?;
-        Ok(set.ok_or(WebhookError::NotFinalized)??)
+        Ok(cx.call(&CatalogId::ONLY, self)??)
     }
 }
 

@@ -4,7 +4,7 @@ use base::accounts::api::UserId;
 use base::jobs::api::QueueId;
 use base::schedules::api::ScheduleName;
 use base::zone::Zone;
-use entity::{Release, Time, contract, data};
+use entity::{Time, contract, data};
 
 pub use crate::warehouse::layout::{BATCH_BUCKET, Day, LastFile, next_file};
 pub use crate::warehouse::refusals::{ReportError, WarehouseError};
@@ -51,9 +51,6 @@ impl WarehouseId {
     /// The only one.
     pub const ONLY: Self = Self(0);
 }
-
-/// The release from which on reports have a time zone, ids are linked to persons, and rewritten files get new names.
-pub const PERSONS_RELEASE: Release = Release(4);
 
 /// The schedule of the built-in reports.
 pub const HOURLY: &str = "@hourly";

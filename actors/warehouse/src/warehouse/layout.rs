@@ -1,7 +1,7 @@
 //! Layout of the bucket: a folder for each table and day, as in `events/day=2026-01-31/000001.parquet`.
 //!
 //! New events are merged into the last file of their day, which is replaced if it has not changed meanwhile. A full file
-//! takes none ever again. So no event is in two files at any moment, however many loaders run or die. From release 4 on the merged
+//! takes none ever again. So no event is in two files at any moment, however many loaders run or die. The merged
 //! file gets the next number and supersedes the last one, so that no name ever changes its bytes.
 
 use std::fmt;

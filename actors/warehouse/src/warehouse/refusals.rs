@@ -9,7 +9,8 @@ refusals! {
     pub WarehouseError {
         Invalid { field: String, expected: String } => 422 "warehouse_invalid" "The field {field} needs {expected}.",
         Moved => 409 "warehouse_elsewhere" "The warehouse is in another bucket; turn it off first.",
-        NotFinalized => 409 "cluster_not_finalized" "The warehouse works once the upgrade of the cluster is finalized with `roost finalize`.",
+        // Only stored replies have it.
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
         Off => 409 "warehouse_off" "The warehouse is off; give it a bucket at /v1/operator/warehouse.",
     }
 

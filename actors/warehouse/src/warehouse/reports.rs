@@ -5,10 +5,9 @@ use base::schedules::api::{CalendarTime, DeleteSchedule, ScheduleName, SetSchedu
 use entity::{Answer, Handle, Never, Table, Time};
 
 use crate::warehouse::api::{
-    DAYS_MAX, DeleteSqlReport, HOURLY, ListSqlReports, NAME_CHARS_MAX, NoteRun, PERSONS_RELEASE,
-    REPORTS_MAX, REPORTS_QUEUE, ReadReportZone, ReadSqlReport, ReportError, ReportZone,
-    RunSqlReport, SQL_BYTES_MAX, SetSqlReport, SqlReport, SqlReportList, WarehouseError,
-    reports_queue,
+    DAYS_MAX, DeleteSqlReport, HOURLY, ListSqlReports, NAME_CHARS_MAX, NoteRun, REPORTS_MAX,
+    REPORTS_QUEUE, ReadReportZone, ReadSqlReport, ReportError, ReportZone, RunSqlReport,
+    SQL_BYTES_MAX, SetSqlReport, SqlReport, SqlReportList, WarehouseError, reports_queue,
 };
 use crate::warehouse::state::{Cx, Warehouse, shortened};
 
@@ -24,7 +23,7 @@ pub(super) const BUILT_IN: [(&str, u32, &str); 8] = [
     ("watch-time", 1, include_str!("sql/watch-time.sql")),
 ];
 
-/// The built-in reports that need the views of [`PERSONS_RELEASE`].
+/// The built-in reports that older warehouses lack.
 const PRODUCT_REPORTS: [(&str, u32, &str); 2] = [
     ("product-funnel", 14, include_str!("sql/product-funnel.sql")),
     ("product-retention", 31, include_str!("sql/product-retention.sql")),
@@ -63,9 +62,9 @@ impl Table for Upgraded {
     type Row = ();
 }
 
-/// Adds the product reports once, when all nodes can run them. Returns whether that was now.
+/// Adds the product reports once. Returns whether that was now.
 pub(super) fn upgrade(cx: &mut Cx<'_>) -> bool {
-    let is_due = cx.release() >= PERSONS_RELEASE && cx.get::<Upgraded>(&()).is_none();
+    let is_due = cx.get::<Upgraded>(&()).is_none();
     if is_due {
         cx.put::<Upgraded>(&(), &());
         add_built_in(&PRODUCT_REPORTS, cx);
@@ -194,9 +193,6 @@ impl Answer<ReadSqlReport> for Warehouse {
 
 impl Handle<ReportZone> for Warehouse {
     fn handle(&mut self, set: ReportZone, cx: &mut Cx<'_>) -> Result<(), WarehouseError> {
-        if cx.release() < PERSONS_RELEASE {
-            return Err(WarehouseError::NotFinalized);
-        }
         if cx.get::<Zones>(&()).unwrap_or_default() != set {
             cx.put::<Zones>(&(), &set);
             for (name, _) in cx.scan_all::<Reports>(REPORTS_MAX) {

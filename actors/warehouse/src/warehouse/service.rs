@@ -1,10 +1,9 @@
 //! Service definition of the warehouse: entity and routes.
 
 use base::accounts::api::AccountClosed;
-use base::released::RELEASE_5;
 use entity::Method::{Delete, Post, Put};
 use entity::route::Of;
-use entity::{Permission, Route, Service};
+use entity::{Permission, Release, Route, Service};
 
 use crate::warehouse::api::{
     CloseWarehouse, DeleteSqlReport, ListSqlReports, NoteErased, ReadReportZone, ReadSqlReport,
@@ -38,7 +37,7 @@ pub fn service() -> Service {
         .needs("schedules")
         .entity::<Warehouse>()
         // Also while it is off: its files stay, and the event log may have lost the deletion when it is turned on again.
-        .on_since(RELEASE_5, |it: &AccountClosed| {
+        .on_since(Release::NEWEST, |it: &AccountClosed| {
             vec![(WarehouseId::ONLY, NoteErased { users: vec![it.user] })]
         })
         .route(set_up);

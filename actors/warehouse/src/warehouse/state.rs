@@ -1,9 +1,8 @@
 //! Warehouse entity: settings, the progress of loads and upkeeps, and the deleted accounts.
 
 use base::accounts::api::UserId;
-use base::released::RELEASE_5;
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Release, Table, data};
+use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::warehouse::api::{
     CAPTURE_KEY_BYTES_MAX, CAPTURE_KEYS_MAX, CloseWarehouse, DAYS_MAX, ERASED_MAX, ERROR_BYTES_MAX,
@@ -12,9 +11,6 @@ use crate::warehouse::api::{
     WarehouseView, Warehouses,
 };
 use crate::warehouse::reports::{BUILT_IN, Reports, Upgraded, Zones, add_built_in, upgrade};
-
-/// The release that has this entity.
-const SINCE: Release = Release(3);
 
 /// Most shards of a cluster, as the meta group allows them.
 const SHARDS_MAX: u32 = 1_024;
@@ -101,9 +97,6 @@ pub(super) fn shortened(mut error: String) -> String {
 
 impl Handle<WarehouseSettings> for Warehouse {
     fn handle(&mut self, set: WarehouseSettings, cx: &mut Cx<'_>) -> Result<(), WarehouseError> {
-        if cx.release() < SINCE {
-            return Err(WarehouseError::NotFinalized);
-        }
         set.check()?;
         set.check_after(self.view.settings.as_ref())?;
 
@@ -120,7 +113,8 @@ impl Handle<WarehouseSettings> for Warehouse {
 
 impl Handle<CloseWarehouse> for Warehouse {
     fn handle(&mut self, _: CloseWarehouse, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(settings) = self.view.settings.as_ref().filter(|_| cx.release() >= RELEASE_5) {
+        if let Some(settings) = self.view.settings.as_ref().filter(|_| cx.release().is_finalized())
+        {
             cx.put::<LastOwner>(&(), &settings.owner);
         }
         (self.view.settings, self.view.loaded_until, self.view.error) = Default::default();
@@ -132,7 +126,7 @@ impl Handle<NoteErased> for Warehouse {
     fn handle(&mut self, note: NoteErased, cx: &mut Cx<'_>) -> Result<(), Never> {
         cx.prefetch::<Noted>(note.users.iter().copied());
         for user in note.users {
-            if cx.release() >= RELEASE_5 {
+            if cx.release().is_finalized() {
                 if cx.get::<Noted>(&user).is_some() {
                     continue;
                 }
@@ -151,7 +145,7 @@ impl Handle<NoteErased> for Warehouse {
 impl Handle<NoteLoad> for Warehouse {
     fn handle(&mut self, note: NoteLoad, cx: &mut Cx<'_>) -> Result<(), Never> {
         if self.is_seeded && upgrade(cx) {
-            // It publishes the results of release 3.
+            // It publishes the results that an older warehouse has.
             self.view.upkeeps.wanted += 1;
         }
         self.view.loaded_until = self.view.loaded_until.max(note.until);
@@ -161,9 +155,8 @@ impl Handle<NoteLoad> for Warehouse {
 }
 
 impl Handle<RequestUpkeep> for Warehouse {
-    fn handle(&mut self, _: RequestUpkeep, cx: &mut Cx<'_>) -> Result<(), Never> {
-        // Turning the warehouse on requests one anyway.
-        self.view.upkeeps.wanted += u64::from(cx.release() >= SINCE);
+    fn handle(&mut self, _: RequestUpkeep, _: &mut Cx<'_>) -> Result<(), Never> {
+        self.view.upkeeps.wanted += 1;
         Ok(())
     }
 }

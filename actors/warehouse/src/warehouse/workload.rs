@@ -42,7 +42,7 @@ struct Loading {
     acknowledged: BTreeSet<u8>,
 }
 
-/// The number of a merged file, before and after release 4 is finalized.
+/// The number of a merged file. Under the same number, only the condition of [`next_file`] keeps two loaders apart.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Naming {
     Same,

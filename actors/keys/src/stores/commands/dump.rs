@@ -133,19 +133,16 @@ fn write(tx: &mut Tx<'_>, value: rdb::Value) -> Result<Value, Error> {
             sorted_sets::extend(tx, &mut set, members);
             set
         }
-        rdb::Value::Hash(fields) => write_hash(tx, fields)?,
+        rdb::Value::Hash(fields) => write_hash(tx, fields),
         rdb::Value::Stream(stream) => dump_streams::write(tx, stream)?,
     })))
 }
 
-fn write_hash(tx: &mut Tx<'_>, fields: Vec<rdb::Field>) -> Result<Collection, Error> {
-    if !tx.is_finalized() && fields.iter().any(|it| it.expires_at.is_some()) {
-        return Err("ERR the expiry of fields needs release 4; finalize the upgrade first".into());
-    }
+fn write_hash(tx: &mut Tx<'_>, fields: Vec<rdb::Field>) -> Collection {
     let mut hash = tx.create(Type::Hash);
     for field in fields {
         tx.put_member(&mut hash, &field.name, &field.value);
         tx.set_field_expiry(&mut hash, &field.name, field.expires_at);
     }
-    Ok(hash)
+    hash
 }

@@ -18,7 +18,7 @@ use crate::stores::partition::tx::Tx;
 const LIBRARY: &[u8] = b"library:";
 const FUNCTION: &[u8] = b"function:";
 
-/// What the word with the SHA-1 begins with. Release 3 does not write it, and reads it as a flag without a meaning.
+/// What the word with the SHA-1 begins with. Older rows lack that word.
 const SHA1: &str = "sha1=";
 
 /// Most steps of the body of a library: about half a second, as in Redis.

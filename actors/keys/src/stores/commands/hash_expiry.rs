@@ -54,9 +54,6 @@ pub(super) fn expire(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let at = take_time(args, tx.now)?;
     let condition = ["nx", "xx", "gt", "lt"].into_iter().find(|it| args.flag(it));
     let names = fields(args, "ERR Parameter `numFields` should be greater than 0")?;
-    if !tx.is_finalized() {
-        return Err("ERR the expiry of fields needs release 4; finalize the upgrade first".into());
-    }
 
     let codes =
         visit(tx, hash.as_mut().map(|it| &mut it.it), names, |tx, hash, name, old| {

@@ -190,15 +190,8 @@ pub(super) fn trim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let Some(mut list) = tx.open(key, Type::List)? else { return Ok(Reply::ok()) };
     let (start, count) = span(start, stop, list.it.count);
     let removed = list.it.count - count;
-    if removed > count && !tx.is_finalized() {
-        // Release 3 knows no holes. Copying what stays is less work, and the sweep removes the old list.
-        let kept = positions::items(tx, &list.it, start, count);
-        list.it = tx.create(Type::List);
-        positions::extend(tx, &mut list.it, Order::Down, kept.into_iter().map(|it| it.1.value));
-    } else {
-        tx.remove_ranks(&mut list.it, (0, start));
-        tx.remove_ranks(&mut list.it, (count, removed - start));
-    }
+    tx.remove_ranks(&mut list.it, (0, start));
+    tx.remove_ranks(&mut list.it, (count, removed - start));
     tx.save(list);
     Ok(Reply::ok())
 }

@@ -1,6 +1,5 @@
 //! Handlers of a partition for keys over HTTP: reads, changes, and its part in a two-phase commit.
 
-use base::released::RELEASE_5;
 use data_encoding::BASE64;
 use entity::{Answer, Handle, Key, Never, Time};
 
@@ -127,7 +126,7 @@ impl Handle<ApplyDeletion> for Partition {
 
 impl Answer<TakesDeletions> for Partition {
     fn answer(&self, _: TakesDeletions, view: &Cx<'_>) -> Result<bool, Never> {
-        Ok(view.release() >= RELEASE_5)
+        Ok(view.release().is_finalized())
     }
 }
 

@@ -8,7 +8,6 @@
 
 use std::time::Duration;
 
-use base::released::RELEASE_5;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
@@ -130,7 +129,7 @@ impl Handle<Finished> for Coordinator {
         cx.put::<Transactions>(&id, &transaction);
 
         if transaction.has_ended()
-            && (cx.release() < RELEASE_5 || cx.scan_back::<Transactions>(&id, 1).is_empty())
+            && (!cx.release().is_finalized() || cx.scan_back::<Transactions>(&id, 1).is_empty())
         {
             cx.wake_at(cx.now() + DECISION_TTL, &ForgetTransaction(id));
         }

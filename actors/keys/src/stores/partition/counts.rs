@@ -1,7 +1,7 @@
 //! Counted B-tree over the rows of a list or sorted set. Its leaves are spans: ranges of keys, with the number of their rows.
 //!
 //! A node is one row, which is read by its key: a scan would pass every version of a count that changes often. A tree of
-//! one span is not stored, so a small collection has none, and one of release 3 is a single span that is not yet split.
+//! one span is not stored, so a small collection has none, and an older large one is a single span that is not yet split.
 //! Nodes are removed when they are empty and never merged, so the height is at most the logarithm of all insertions.
 
 use std::collections::BTreeMap;

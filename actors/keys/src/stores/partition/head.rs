@@ -1,7 +1,7 @@
 //! Head of a partition.
 
 use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Key, Never, Upgrade, data};
+use entity::{Answer, Context, Entity, Handle, Id, Key, Never, data};
 
 use super::observers::Invalidations;
 use super::rows::{
@@ -12,9 +12,10 @@ use crate::stores::api::{
     Budget, CountReads, KeyObservers, PartitionId, PartitionUsage, Partitions, ReadUsage,
     StoreUsage,
 };
+use crate::stores::old_layouts::PartitionV1;
 
 /// A partition. Times are in milliseconds since 1970.
-#[data(version = 2, release = 4, previous = PartitionV1)]
+#[data(version = 2, previous = PartitionV1)]
 #[derive(Default)]
 pub struct Partition {
     /// The last version or id that was given out.
@@ -129,72 +130,5 @@ impl Answer<ReadUsage> for Partition {
         let keys = databases.iter().map(|it| it.0).sum();
         let expiring_keys = databases.iter().map(|it| it.1).sum();
         Ok(PartitionUsage { usage: StoreUsage { keys, expiring_keys, ..self.usage }, databases })
-    }
-}
-
-/// `Partition` in release 3.
-#[data]
-pub struct PartitionV1 {
-    counter: u64,
-    databases: Vec<Database>,
-    usage: StoreUsage,
-    loose_bytes: u64,
-    budget: Option<Budget>,
-    next_deadline: Option<u64>,
-    next_garbage: Option<u64>,
-    wake_ups: Vec<u64>,
-    is_awaited: bool,
-    is_watched: bool,
-    is_dropped: bool,
-    prepared: u32,
-    scripts: Option<Box<Collection>>,
-    script_bytes: u64,
-    functions: Option<Box<Collection>>,
-    listeners: Vec<Listener>,
-}
-
-impl Upgrade<PartitionV1> for Partition {
-    fn up(old: PartitionV1) -> Self {
-        Self {
-            counter: old.counter,
-            databases: old.databases,
-            usage: old.usage,
-            loose_bytes: old.loose_bytes,
-            budget: old.budget,
-            next_deadline: old.next_deadline,
-            next_garbage: old.next_garbage,
-            wake_ups: old.wake_ups,
-            is_awaited: old.is_awaited,
-            is_watched: old.is_watched,
-            is_dropped: old.is_dropped,
-            prepared: old.prepared,
-            scripts: old.scripts,
-            script_bytes: old.script_bytes,
-            functions: old.functions,
-            listeners: old.listeners,
-            ..Self::default()
-        }
-    }
-
-    fn down(&self) -> PartitionV1 {
-        let new = self.clone();
-        PartitionV1 {
-            counter: new.counter,
-            databases: new.databases,
-            usage: new.usage,
-            loose_bytes: new.loose_bytes,
-            budget: new.budget,
-            next_deadline: new.next_deadline,
-            next_garbage: new.next_garbage,
-            wake_ups: new.wake_ups,
-            is_awaited: new.is_awaited,
-            is_watched: new.is_watched,
-            is_dropped: new.is_dropped,
-            prepared: new.prepared,
-            scripts: new.scripts,
-            script_bytes: new.script_bytes,
-            functions: new.functions,
-            listeners: new.listeners,
-        }
     }
 }

@@ -1,7 +1,7 @@
 //! Lists and sorted sets as rows in order, which are counted, found and removed by their ranks.
 //!
-//! A rank is a descent in the tree of `counts` and a scan of one span. A span that is too long, such as a whole collection
-//! of release 3, is split by each insertion and by the first read that would have to scan it.
+//! A rank is a descent in the tree of `counts` and a scan of one span. A span that is too long, such as a whole older
+//! collection, is split by each insertion and by the first read that would have to scan it.
 
 use entity::transaction::Order;
 
@@ -121,9 +121,9 @@ impl Tx<'_> {
         let inner = if range.0 <= first { &range.1 } else { &range.0 };
         let span = of.range_of(&ordered.counts.find(self, Target::Key(&inner.0[KEY_AT..])));
         if span.0 <= first.max(range.0.clone()) && end.min(range.1.clone()) <= span.1 {
-            let most = if self.is_finalized() { SCAN_ROWS_MAX } else { of.count };
-            let count = self.visible(of, range.clone(), Order::Up, most + 1).count() as u64;
-            if count <= most {
+            let count =
+                self.visible(of, range.clone(), Order::Up, SCAN_ROWS_MAX + 1).count() as u64;
+            if count <= SCAN_ROWS_MAX {
                 return count;
             }
         }
@@ -140,7 +140,7 @@ impl Tx<'_> {
         order: Order,
         (mut skip, count): Window,
     ) -> Vec<Row> {
-        if skip > SCAN_ROWS_MAX && self.is_finalized() {
+        if skip > SCAN_ROWS_MAX {
             let mut ordered = Ordered::open(self, of);
             let rank = match order {
                 Order::Up => {
@@ -227,7 +227,7 @@ impl Tx<'_> {
         if count > REMOVED_ROWS_MAX && count == of.count {
             self.drop_collection(of);
             of.count = 0;
-        } else if count > REMOVED_ROWS_MAX && self.is_finalized() {
+        } else if count > REMOVED_ROWS_MAX {
             let [mut first, mut last] = [start, start + count - 1]
                 .map(|rank| self.rows_at(of, Order::Up, (rank, 1)).remove(0).0);
             // A hole takes all tied members or none.
@@ -303,7 +303,7 @@ impl Ordered {
         of.count += 1;
         let mut span = self.counts.find(tx, Target::Key(&key.0[KEY_AT..]));
         self.counts.increment(tx, &mut span);
-        if span.count > SCAN_ROWS_MAX && of.is_counted() && tx.is_finalized() {
+        if span.count > SCAN_ROWS_MAX && of.is_counted() {
             self.split(tx, &span, Order::Up, 1);
         }
     }

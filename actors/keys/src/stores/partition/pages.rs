@@ -96,7 +96,7 @@ impl Tx<'_> {
             Value::Collection(pages) => return self.write_pages(pages, start, bytes),
         };
         let length = blob.bytes().max(start + bytes.len());
-        if length > WHOLE_BYTES_MAX && self.is_finalized() {
+        if length > WHOLE_BYTES_MAX {
             let mut pages = self.paginate(blob);
             self.write_pages(&mut pages, start, bytes);
             *string = Value::Collection(Box::new(pages));

@@ -1,14 +1,11 @@
 //! Replies of units, in RESP. Long strings are named by their chunks, and what does not fit into an outcome is stored as
 //! chunks too. So a reply of any length is of one state, and its reader fetches it at its own pace.
-//!
-//! Before release 4 a command cannot write that many chunks, so a query answers in parts.
 
 use resp::Reply;
 use resp::reply::Sink;
 
-use super::rows::hash;
 use super::tx::Tx;
-use crate::stores::api::{Blob, INLINE_BYTES_MAX, Limit, Outcome, REPLY_BYTES_MAX};
+use crate::stores::api::{Blob, INLINE_BYTES_MAX, Limit, REPLY_BYTES_MAX};
 
 /// Bytes that are allocated for a reply besides its string.
 const FRAME_BYTES: usize = 16;
@@ -18,12 +15,6 @@ const SPILLED_BYTES_MAX: usize = 2_000;
 
 /// Most chunks of values that such a reply goes on naming.
 const NAMED_CHUNKS_MAX: usize = 500;
-
-/// Most inline bytes of a part. It fits into an answer behind the outcomes before it.
-const PART_BYTES_MAX: usize = 650_000;
-
-/// Most inline bytes of all parts of a reply, which is computed again for each of them.
-const ALL_PARTS_BYTES_MAX: usize = 16 << 20;
 
 /// Writes a reply. A long string that is in chunks already is named.
 struct ReplyWriter<'a, 'b> {
@@ -72,32 +63,18 @@ impl Tx<'_> {
         }
     }
 
-    /// Fits a reply into `room_bytes`: stores as much in chunks as that takes, or yields the part behind `skip_bytes`.
-    pub(super) fn fit(&mut self, mut reply: Blob, room_bytes: usize, skip_bytes: usize) -> Outcome {
+    /// Fits a reply into `room_bytes`: stores as much in chunks as that takes.
+    pub(super) fn fit(&mut self, mut reply: Blob, room_bytes: usize) -> Blob {
         if reply.bytes() > REPLY_BYTES_MAX {
             Limit::ReplyBytes.raise();
         }
-        if reply.inline.0.len() > PART_BYTES_MAX && self.is_query() && !self.is_finalized() {
-            return part(reply, skip_bytes);
-        }
         if reply.size() <= room_bytes {
-            return Outcome::Reply(reply);
+            return reply;
         }
-        // The names of many short chunks, and of those between them, would not fit. Release 3 cannot write them anew.
-        if reply.chunks.len() > NAMED_CHUNKS_MAX && self.is_finalized() {
+        // The names of many short chunks, and of those between them, would not fit.
+        if reply.chunks.len() > NAMED_CHUNKS_MAX {
             reply = Blob::inline(self.load(&reply));
         }
-        Outcome::Reply(reply.spill(SPILLED_BYTES_MAX, &mut |it| Some(self.chunk(it))))
+        reply.spill(SPILLED_BYTES_MAX, &mut |it| Some(self.chunk(it)))
     }
-}
-
-fn part(mut reply: Blob, skip_bytes: usize) -> Outcome {
-    let inline_bytes = reply.inline.0.len();
-    if inline_bytes > ALL_PARTS_BYTES_MAX {
-        Limit::ReplyBytes.raise();
-    }
-    let digest = reply.chunks.iter().fold(hash(0, &reply.inline.0), |all, it| all ^ it.id);
-    reply.inline.0.drain(..skip_bytes.min(inline_bytes));
-    reply.inline.0.truncate(PART_BYTES_MAX);
-    Outcome::Part { reply, inline_bytes: inline_bytes as u64, digest }
 }

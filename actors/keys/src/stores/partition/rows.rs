@@ -8,9 +8,10 @@ use std::str::FromStr;
 
 use base::text::text;
 use entity::digest::sha256;
-use entity::{Id, Key, Stream, Table, Upgrade, data};
+use entity::{Id, Key, Stream, Table, data};
 
 use crate::stores::api::{Binary, Blob, Change, Published, Ready};
+use crate::stores::old_layouts::ConsumerV1;
 
 /// Longest name that stands whole in the key of a row, in bytes. A longer one is its beginning and a digest there, and
 /// stands whole in the row. See `ties` for the order of such names.
@@ -139,7 +140,7 @@ pub(crate) enum Type {
     Set,
     SortedSet,
     Stream,
-    /// A string in pages. It is written from release 4 on.
+    /// A string in pages.
     String,
 }
 
@@ -196,7 +197,7 @@ pub struct Group {
 }
 
 /// A consumer of a group.
-#[data(version = 2, release = 4, previous = ConsumerV1)]
+#[data(version = 2, previous = ConsumerV1)]
 #[derive(Copy, Default)]
 pub struct Consumer {
     /// When it has last asked for entries.
@@ -204,23 +205,6 @@ pub struct Consumer {
     /// When it has last got one that became pending.
     pub(crate) active_at: Option<u64>,
     pub(crate) pending: u64,
-}
-
-/// A [`Consumer`] of release 3.
-#[data]
-pub struct ConsumerV1 {
-    seen_at: u64,
-    pending: u64,
-}
-
-impl Upgrade<ConsumerV1> for Consumer {
-    fn up(ConsumerV1 { seen_at, pending }: ConsumerV1) -> Self {
-        Self { seen_at, active_at: Some(seen_at), pending }
-    }
-
-    fn down(&self) -> ConsumerV1 {
-        ConsumerV1 { seen_at: self.seen_at, pending: self.pending }
-    }
 }
 
 /// An entry that was delivered and is not acknowledged.

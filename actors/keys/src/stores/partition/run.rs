@@ -3,7 +3,7 @@
 //! An error of Redis is a reply, and keeps what a transaction or script has written before it. A unit that reaches a limit
 //! has the whole batch refused; its sender answers that unit, and sends the others again.
 
-use entity::limits::{ANSWER_BYTES_MAX, LONG_ANSWER_BYTES_MAX};
+use entity::limits::LONG_ANSWER_BYTES_MAX;
 use entity::{Answer, Handle};
 use resp::reply::write_array_head;
 use resp::request::split_call;
@@ -21,15 +21,15 @@ use crate::stores::commands::dispatch::{Command, NO_PERMISSION};
 /// Most bytes of the outcomes of a command, and those above which no further unit begins.
 const REPLY_BYTES: (usize, usize) = (61_000, 40_000);
 
-/// Those two limits for a query, until the cluster has long answers.
-const ANSWER_BYTES: (usize, usize) = (ANSWER_BYTES_MAX - 3_000, 250_000);
+/// Those two limits for a query.
+const ANSWER_BYTES: (usize, usize) = (LONG_ANSWER_BYTES_MAX, 250_000);
 
 /// Most bytes and steps of a reply that shares its outcome. Slow and failed calls have their own, for the statistics.
 const JOINED_MAX: (usize, u64) = (1_000, 5_000);
 
 impl Handle<Run> for Partition {
     fn handle(&mut self, Run(batch): Run, cx: &mut Cx<'_>) -> Result<Ran, BatchError> {
-        Tx::command(self, cx, batch.seed).run(&batch, 0)
+        Tx::command(self, cx, batch.seed).run(&batch)
     }
 }
 
@@ -42,14 +42,13 @@ impl Handle<RunFreeing> for Partition {
         let mut tx = Tx::command(self, cx, batch.seed);
         tx.is_full = true;
         tx.free_space_soon();
-        tx.run(&batch, 0)
+        tx.run(&batch)
     }
 }
 
 impl Answer<Read> for Partition {
     fn answer(&self, read: Read, view: &Cx<'_>) -> Result<Ran, BatchError> {
-        let skip_bytes = usize::try_from(read.skip_bytes).unwrap_or(usize::MAX);
-        Tx::query(&mut self.clone(), view, read.batch.seed).run(&read.batch, skip_bytes)
+        Tx::query(&mut self.clone(), view, read.batch.seed).run(&read.batch)
     }
 }
 
@@ -72,21 +71,18 @@ impl Answer<ReadChunk> for Partition {
 }
 
 impl Tx<'_> {
-    fn run(mut self, batch: &Batch, skip_bytes: usize) -> Result<Ran, BatchError> {
+    fn run(mut self, batch: &Batch) -> Result<Ran, BatchError> {
         if self.head.is_dropped {
             return Err(BatchError::Dropped);
         }
         let mut last = 0;
-        let ran = Interrupt::catch(|| self.run_units(batch, skip_bytes, &mut last));
+        let ran = Interrupt::catch(|| self.run_units(batch, &mut last));
         let unit = last.into();
         ran.map_err(|interrupt| match interrupt {
             Interrupt::Writes => BatchError::Writes,
             Interrupt::Locked => BatchError::Locked { unit },
             Interrupt::ChunkLost => BatchError::ChunkLost { unit },
-            Interrupt::TooLarge(limit) if self.is_finalized() => {
-                BatchError::Limit { unit: last, limit }
-            }
-            Interrupt::TooLarge(_) => BatchError::TooLarge { unit },
+            Interrupt::TooLarge(limit) => BatchError::Limit { unit: last, limit },
             Interrupt::TooSlow => BatchError::TooSlow { unit },
             Interrupt::ScriptMemory => BatchError::ScriptMemory { unit },
             Interrupt::Defect => BatchError::Defect { unit },
@@ -94,16 +90,12 @@ impl Tx<'_> {
     }
 
     /// `last` is the index of the last unit that has begun, which is the one that a limit is due to.
-    fn run_units(&mut self, batch: &Batch, skip_bytes: usize, last: &mut u16) -> Ran {
+    fn run_units(&mut self, batch: &Batch, last: &mut u16) -> Ran {
         if self.id.is_volatile {
             self.change().budget = batch.budget;
             self.sweep();
         }
-        let (bytes_max, enough) = match (self.is_query(), self.is_finalized()) {
-            (true, true) => (LONG_ANSWER_BYTES_MAX, ANSWER_BYTES.1),
-            (true, false) => ANSWER_BYTES,
-            (false, _) => REPLY_BYTES,
-        };
+        let (bytes_max, enough) = if self.is_query() { ANSWER_BYTES } else { REPLY_BYTES };
         let (is_disk_full, mut bytes, count) = (self.is_full, 0, batch.units.len());
         let (mut outcomes, mut steps) =
             (Vec::with_capacity(count), Vec::<u64>::with_capacity(count));
@@ -138,7 +130,7 @@ impl Tx<'_> {
                         Ok(reply) if joins(&reply) => {
                             Outcome::Replies { replies: reply.inline, count: 1 }
                         }
-                        Ok(reply) => self.fit(reply, bytes_max - bytes, skip_bytes),
+                        Ok(reply) => Outcome::Reply(self.fit(reply, bytes_max - bytes)),
                         Err(outcome) => outcome,
                     };
                     bytes += size(&outcome);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use entity::transaction::{Halt, Order};
-use entity::{Release, Table, Time};
+use entity::{Table, Time};
 use resp::Protocol;
 
 use super::channels::Outgoing;
@@ -19,9 +19,6 @@ use crate::stores::api::{
 };
 use crate::stores::limit::{CommandMemoryMib, MemoryLimits};
 
-/// The release that has the layouts and limits of Redis 7.4's commands.
-const FINALIZED: Release = Release(4);
-
 /// Steps for reading a row by its key, and for each row that is scanned or written.
 const ROW_STEPS: (u64, u64) = (250, 80);
 
@@ -32,7 +29,7 @@ const STEP_BYTES: usize = 4;
 const TURN_MAX: (u64, usize) = (2_000_000, 300_000);
 
 /// What a row takes in memory besides its key and content, in bytes.
-pub(crate) const ROW_BYTES: usize = 160;
+pub const ROW_BYTES: usize = 160;
 
 /// Steps between two yield points.
 const YIELD_STEPS: u64 = 1 << 15;
@@ -191,11 +188,6 @@ impl<'a> Tx<'a> {
 
     pub(crate) fn is_query(&self) -> bool {
         matches!(self.access, Access::Query(_))
-    }
-
-    /// Whether the cluster writes the layouts of release 4.
-    pub(crate) fn is_finalized(&self) -> bool {
-        self.view().release() >= FINALIZED
     }
 
     pub(crate) fn view(&self) -> &Cx<'a> {

@@ -1,0 +1,44 @@
+//! Earlier layouts of profiles and second factors, with their conversions.
+
+use entity::{Id, Time, data};
+
+use crate::accounts::api::{Digest, HandleName, PatchProfile, ProfileLink, UserId, UserProfile};
+use crate::accounts::totp::TotpKey;
+use crate::accounts::{NameRow, SecondFactor};
+use crate::custom::Custom;
+use crate::released::Patched;
+
+crate::layouts! {
+    pub struct PatchProfileV1 for PatchProfile {
+        display_name: Patched<String>, about: Patched<String>, avatar: Patched<Id>, banner: Patched<Id>,
+        links: Patched<Vec<ProfileLink>>, is_locked: Patched<bool>, custom: Patched<Custom>;
+        if_match = None
+    }
+}
+
+crate::old_layouts! {
+    pub struct NameRowV1 for NameRow { display_name: Option<String>, avatar: Option<Id>, is_locked: bool; banner = None; custom = None }
+    pub struct UserProfileV1 for UserProfile {
+        user: UserId, handle: HandleName, created_at: Time, display_name: Option<String>, about: Option<String>,
+        avatar: Option<Id>, links: Vec<ProfileLink>, is_locked: bool;
+        banner = None; custom = None
+    }
+}
+
+/// The layout before `SecondFactor`, whose key cannot be sealed.
+#[data]
+pub struct SecondFactorV1 {
+    key: TotpKey,
+    is_on: bool,
+    recovery_codes: Vec<Digest>,
+    used_step: u64,
+    failures: u32,
+    locked_until: Time,
+}
+
+impl From<SecondFactorV1> for SecondFactor {
+    fn from(old: SecondFactorV1) -> Self {
+        let SecondFactorV1 { key, is_on, recovery_codes, used_step, failures, locked_until } = old;
+        Self { key: key.0.to_vec(), is_on, recovery_codes, used_step, failures, locked_until }
+    }
+}
