@@ -2,7 +2,6 @@
 
 use data_encoding::HEXLOWER;
 use entity::route::INVALID_INPUT;
-use entity::sealing::SEALED_SINCE;
 use entity::{Command, Key, Never, Operating, Operation, ProblemClass, Query, Stop, data};
 
 use crate::meta::MetaKey;
@@ -83,10 +82,6 @@ impl Operation for ListLockedCredentials {
         let invalid = || INVALID_INPUT.because("The field \"cursor\" is not the `next` of a page.");
         let (first, mut from) = start.ok_or_else(|| Stop::Refused(invalid()))?;
         let cluster = cx.ask(&MetaKey, &Describe {})??.cluster;
-        if cluster.release < SEALED_SINCE.0 {
-            let pending_shards = (first.0..cluster.shards).collect();
-            return Ok(LockedCredentials { pending_shards, ..LockedCredentials::default() });
-        }
         let shards = (first.0..cluster.shards).map(ShardId);
         let asked = shards.clone().map(|it| (it, FindLocked { from: std::mem::take(&mut from) }));
 

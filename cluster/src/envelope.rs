@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use entity::header::{Content, open, seal};
-use entity::{Address, Data, Release, Time, Upgrade, data};
+use entity::{Address, Data, Release, Time, data};
 
 use crate::record::RecordError;
 use crate::trace::Trace;
@@ -14,7 +14,7 @@ const TRACED_TARGETS_MAX: usize = 8;
 ///
 /// A link's envelopes are numbered without gaps within a cluster incarnation. An envelope stays in
 /// the sender's outbox until it is acknowledged, and is handled only when it is the next one.
-#[data(version = 2, release = 3, previous = EnvelopeV1)]
+#[data(version = 2, previous = EnvelopeV1)]
 pub struct Envelope {
     /// The cluster incarnation, 1 since its founding. Envelopes of another one are ignored.
     pub incarnation: u64,
@@ -30,7 +30,7 @@ pub struct Envelope {
     pub traces: Vec<(u32, Trace)>,
 }
 
-/// [`Envelope`] without traces.
+/// [`Envelope`] without traces, as most are stored and sent.
 #[data]
 pub struct EnvelopeV1 {
     incarnation: u64,
@@ -40,14 +40,9 @@ pub struct EnvelopeV1 {
     parcels: Vec<Parcel>,
 }
 
-impl Upgrade<EnvelopeV1> for Envelope {
-    fn up(EnvelopeV1 { incarnation, from, number, time, parcels }: EnvelopeV1) -> Self {
+impl From<EnvelopeV1> for Envelope {
+    fn from(EnvelopeV1 { incarnation, from, number, time, parcels }: EnvelopeV1) -> Self {
         Self { incarnation, from, number, time, parcels, traces: Vec::new() }
-    }
-
-    fn down(&self) -> EnvelopeV1 {
-        let Self { incarnation, from, number, time, .. } = *self;
-        EnvelopeV1 { incarnation, from, number, time, parcels: self.parcels.clone() }
     }
 }
 
@@ -97,15 +92,17 @@ pub struct DeadLetter {
 }
 
 impl Envelope {
-    /// The stored and transmitted form, with its header. Without traces it has the first layout; nothing is sampled
-    /// before a cluster is finalized for the second.
+    /// The stored and transmitted form, with its header.
     pub fn seal(&self) -> Bytes {
-        let (version, release) = if self.traces.is_empty() {
-            (EnvelopeV1::VERSION, Release::OLDEST)
+        let Self { incarnation, from, number, time, .. } = *self;
+        let (version, payload) = if self.traces.is_empty() {
+            let plain =
+                EnvelopeV1 { incarnation, from, number, time, parcels: self.parcels.clone() };
+            (EnvelopeV1::VERSION, plain.encoded(Release::NEWEST))
         } else {
-            (Self::VERSION, Release::NEWEST)
+            (Self::VERSION, self.encoded(Release::NEWEST))
         };
-        seal(Content::Envelope, version, &self.encoded(release)).into()
+        seal(Content::Envelope, version, &payload).into()
     }
 
     /// Reads what [`Envelope::seal`] made.

@@ -1,4 +1,4 @@
-//! Journal: rows of one entity that are too many for a record, stored as a header and numbered parts. Since release 4.
+//! Journal: rows of one entity that are too many for a record, stored as a header and numbered parts.
 //!
 //! Header and parts are rows of the entity's slot, so snapshots, splits, migrations and backups carry them like any others.
 //! Code that reads an entity without an executor has to look for its header.

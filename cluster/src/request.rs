@@ -5,13 +5,10 @@ use std::fmt;
 use bytes::Bytes;
 use entity::registry::Outcome;
 use entity::transaction::Limit;
-use entity::{Address, Caller, Id, Problem, ProblemClass, Release, Time};
+use entity::{Address, Caller, Id, Problem, ProblemClass, Time};
 
 use crate::limits::OUTSIDE_KEYS_MAX;
 pub use crate::trace::Trace;
-
-/// The first release whose nodes read the checkpoint of a [`RequestId::Outside`].
-pub const CHECKPOINTS_SINCE: Release = Release(5);
 
 /// Longest checkpoint, in bytes. With the longest reply it still fits into a value of `FoundationDB`.
 pub const CHECKPOINT_BYTES_MAX: usize = 32_000;

@@ -5,9 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
 
-use crate::limits::{
-    ANSWER_BYTES_MAX, HEAD_BYTES_MAX, LARGE_SINCE, LONG_ANSWER_BYTES_MAX, REPLY_BYTES_MAX,
-};
+use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, LONG_ANSWER_BYTES_MAX, REPLY_BYTES_MAX};
 use crate::registry::{Changed, CommandSet, Live, NotInContract, Outcome, QuerySet, Ran};
 use crate::transaction::{Effects, Halt, Limit, Scope, Transaction};
 use crate::{Context, DataError, Entity, Kind, Release};
@@ -50,11 +48,13 @@ where
 
     fn ask(&self, scope: &Scope<'_>, query: u16, body: &[u8]) -> Ran {
         let mut effects = Effects::default();
-        let may_be_long = E::HAS_LONG_ANSWERS && scope.release.runtime() >= LARGE_SINCE;
-        caught(if may_be_long { LONG_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX }, &mut || {
-            let cx = Context::new(Transaction::new(scope, &mut effects));
-            <E::Kind as Kind>::Queries::run(&self.head, &cx, query, body)
-        })
+        caught(
+            if E::HAS_LONG_ANSWERS { LONG_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX },
+            &mut || {
+                let cx = Context::new(Transaction::new(scope, &mut effects));
+                <E::Kind as Kind>::Queries::run(&self.head, &cx, query, body)
+            },
+        )
     }
 
     fn head(&self, release: Release) -> Bytes {

@@ -198,7 +198,7 @@ fn places(family: &Family) -> Vec<(String, Versions)> {
         (format!("{kind} state"), (family.versions)()),
     ];
     places.extend(transient_places(family));
-    for table in &family.table_hooks {
+    for table in &family.tables {
         places.push((format!("{kind} table {}", table.tag), (table.versions)()));
         places.push((format!("{kind} table {} key", table.tag), vec![(1, table.key_fingerprint)]));
     }

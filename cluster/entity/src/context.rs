@@ -72,7 +72,7 @@ impl<'a, E: Entity> Context<'a, E> {
     /// Seals a value that leaves the entity, such as the payload of a job. Unlike [`Table::CREDENTIALS`] it is never
     /// sealed again under a new key, so it should be short-lived.
     pub fn seal<F: Field>(&self, purpose: &str, mut value: F) -> F {
-        self.transaction.sealer().at(self.release()).seal_field(purpose.as_bytes(), &mut value);
+        self.transaction.sealer().seal_field(purpose.as_bytes(), &mut value);
         value
     }
 
@@ -82,7 +82,6 @@ impl<'a, E: Entity> Context<'a, E> {
     }
 
     /// Lets this command write up to [`crate::limits::BULK_BYTES_MAX`], for transactions whose size clients choose.
-    /// Nodes of release 2 may refuse such records.
     pub fn allow_bulk(&mut self) {
         self.transaction.allow_bulk();
     }
@@ -119,7 +118,7 @@ impl<'a, E: Entity> Context<'a, E> {
             resume_unwind(Box::new(NotInContract));
         }
         let bytes = if const { T::CREDENTIALS.is_some() } {
-            let (mut row, sealer) = (row.clone(), self.transaction.sealer().at(self.release()));
+            let (mut row, sealer) = (row.clone(), self.transaction.sealer());
             self.each_credential::<T>(&mut row, sealer, Sealer::seal_field);
             encode(&row, &self.transaction)
         } else {
@@ -269,7 +268,7 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.wake_at(at, C::TAG, body);
     }
 
-    /// An application must not take the first rows for all of them. For the services of released versions, the limit is lowered.
+    /// An application must not take the first rows for all of them. For built-in services, the limit is lowered.
     fn range(&self, from: Vec<u8>, to: Vec<u8>, order: Order, limit: usize) -> Vec<(Bytes, Bytes)> {
         assert!(
             limit <= SCAN_ROWS_MAX || !E::IS_APPLICATION,

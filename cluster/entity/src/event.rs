@@ -113,7 +113,7 @@ impl Subscription {
                 transaction.send(C::Kind::TAG, C::TAG, body, &mut once(key.to_bytes()), None);
             }
         };
-        Self { event: EventType::of::<V>(), since: Release(0), deliver: Arc::new(deliver) }
+        Self { event: EventType::of::<V>(), since: Release::OLDEST, deliver: Arc::new(deliver) }
     }
 
     /// Sends the commands of one event, as part of the record that publishes it.

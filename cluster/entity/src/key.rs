@@ -172,7 +172,7 @@ mod tests {
         }
     }
 
-    /// Services of release 3 do this. It would be ambiguous for types that are `Data` too.
+    /// It would be ambiguous for types that are `Data` too.
     #[test]
     fn keys_are_encoded_with_both_traits_in_scope() {
         use crate::Data;

@@ -117,7 +117,7 @@ pub trait Table: 'static {
     /// and 51 bytes.
     const CREDENTIALS: Credentials<Self::Row> = None;
 
-    /// For a table whose keys were credentials in an earlier release: moves the credential into the row, and returns
+    /// For a table whose older rows have a credential as their key: moves the credential into the row, and returns
     /// the new key.
     fn conceal_key(key: Self::Key, _row: &mut Self::Row) -> Self::Key {
         key

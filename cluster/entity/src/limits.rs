@@ -43,12 +43,8 @@ pub const EFFECTS_BYTES_MAX: usize = 500_000;
 /// Most bytes written by a command that [allows bulk writes](crate::Context::allow_bulk). It alone bounds their rows.
 pub const BULK_BYTES_MAX: usize = 1 << 30;
 
-/// Most bytes of such a command that have to fit into one record: all but the rows of tables, and before
-/// [`LARGE_SINCE`] those too.
+/// Most bytes of such a command that have to fit into one record: all but the rows of tables.
 pub const INLINE_EFFECTS_BYTES_MAX: usize = RECORD_BYTES_MAX - EFFECTS_BYTES_MAX;
-
-/// The release from which writes may span records, and answers may span messages.
-pub const LARGE_SINCE: crate::Release = crate::Release(4);
 
 /// Longest record, in bytes. It has to fit into an entry of the write-ahead log.
 pub const RECORD_BYTES_MAX: usize = 4_000_000;

@@ -17,7 +17,7 @@ use crate::names::type_name;
 use crate::release::encoded_reply;
 use crate::search::Searchable;
 use crate::setting::Settings;
-pub use crate::tables::{Items, Rows, TableEntry, TableHooks, TableLike, TableSet};
+pub use crate::tables::{Items, Rows, TableEntry, TableLike, TableSet};
 use crate::transaction::{Effects, Limit, Scope, Want};
 use crate::{Context, Data, DataError, Key, Problem, Refusal, Release};
 
@@ -114,8 +114,6 @@ pub struct Family {
     pub queries: Vec<Entry>,
     /// Tables and streams.
     pub tables: Vec<TableEntry>,
-    /// How the rows of each are stored.
-    pub table_hooks: Vec<TableHooks>,
     is_application: bool,
     pub(crate) key_fingerprint: u32,
     pub(crate) versions: fn() -> Versions,
@@ -330,22 +328,16 @@ macro_rules! sets {
 
         impl<$($name: TableLike,)*> TableSet for ($($name,)*) {
             fn formats() -> Vec<TableFormat> {
-                let formats: &[Option<TableFormat>] = &[$($name::format(),)*];
-                formats.iter().flatten().copied().collect()
+                vec![$($name::format(),)*]
             }
 
             fn entries() -> Vec<TableEntry> {
                 vec![$($name::entry(),)*]
             }
 
-            fn hooks() -> Vec<TableHooks> {
-                let hooks: &[Option<TableHooks>] = &[$($name::hooks(),)*];
-                hooks.iter().flatten().copied().collect()
-            }
-
             fn includes(element: TypeId) -> bool {
-                let hooks: &[Option<TableHooks>] = &[$($name::hooks(),)*];
-                hooks.iter().any(|it| it.is_none_or(|it| it.element == element))
+                let elements: &[TypeId] = &[$($name::entry().element,)*];
+                elements.contains(&element)
             }
         }
     };
@@ -397,7 +389,6 @@ impl Family {
             is_application: E::IS_APPLICATION,
             key_fingerprint: <E::Kind as Kind>::Key::KEY_FINGERPRINT,
             versions: versions::<E>,
-            table_hooks: E::Tables::hooks(),
             #[cfg(feature = "simulated")]
             head: Layout::of::<E>(),
         }
@@ -410,7 +401,7 @@ impl Family {
 
     /// Whether one of its tables has credentials.
     pub fn has_credentials(&self) -> bool {
-        self.table_hooks.iter().any(|it| it.reseal.is_some())
+        self.tables.iter().any(|it| it.reseal.is_some())
     }
 
     /// Whether it is an application's kind whose inputs no operator may see.

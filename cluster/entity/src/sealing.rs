@@ -12,9 +12,6 @@ use ring::hmac;
 
 use crate::{Data, Key, ProblemClass, Release, Table};
 
-/// The first release that opens sealed values.
-pub const SEALED_SINCE: Release = Release(4);
-
 /// A request needs a credential that no key of the node opens.
 pub const LOCKED: ProblemClass = ProblemClass { status: 503, code: "credential_locked" };
 
@@ -54,10 +51,10 @@ impl Sealer {
         Self { keys: keys.iter().map(expand).collect() }
     }
 
-    /// The sealer for what a cluster of this release writes.
-    pub fn at(&self, release: Release) -> &Self {
+    /// A sealer without keys.
+    pub fn none() -> &'static Self {
         static NONE: Sealer = Sealer { keys: Vec::new() };
-        if release < SEALED_SINCE { &NONE } else { self }
+        &NONE
     }
 
     /// Seals a value, so that it opens for the same purpose only. None if there is no key.
@@ -176,9 +173,9 @@ mod tests {
     #[test]
     fn stored_bytes_do_not_change() {
         let (sealer, mut field) = (Sealer::new(&[[1; 32], [2; 32]]), "hunter2".to_owned());
-        for (release, expected) in [(3, "hunter2"), (4, SEALED), (4, SEALED)] {
-            sealer.at(Release(release)).seal_field(b"door", &mut field);
-            assert_eq!(field, expected);
+        for _ in 0..2 {
+            sealer.seal_field(b"door", &mut field);
+            assert_eq!(field, SEALED);
         }
     }
 

@@ -95,7 +95,7 @@ impl Service {
     /// it. Must be a pure function: it runs as often as the publishing handler.
     #[must_use]
     pub fn on<V: Event, C: Command>(self, receivers: fn(&V) -> Commands<C>) -> Self {
-        self.on_since(Release(0), receivers)
+        self.on_since(Release::OLDEST, receivers)
     }
 
     /// As [`Service::on`], for a command that is new in a release of roost. Events are skipped until the cluster is

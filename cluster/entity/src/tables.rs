@@ -10,7 +10,7 @@ use crate::sealing::{ResealRow, reseal_row};
 use crate::transaction::Part;
 use crate::{Key, Stream, Table};
 
-/// A table or a stream. Services may construct it, so new fields go into [`TableHooks`].
+/// A table or a stream.
 #[derive(Debug)]
 pub struct TableEntry {
     /// Its tag.
@@ -23,13 +23,6 @@ pub struct TableEntry {
     /// The stored layout of a row.
     #[cfg(feature = "simulated")]
     pub row: Layout,
-}
-
-/// How the rows of a table or stream are stored.
-#[derive(Clone, Copy, Debug)]
-pub struct TableHooks {
-    /// Its tag.
-    pub tag: u8,
     /// Reseals a row, if the table has credentials.
     pub reseal: Option<ResealRow>,
     pub(crate) element: TypeId,
@@ -42,20 +35,11 @@ pub trait TableSet {
     /// Describes the tables and streams.
     fn entries() -> Vec<TableEntry>;
 
-    /// How they are stored.
-    fn hooks() -> Vec<TableHooks> {
-        Vec::new()
-    }
+    /// How operators see them.
+    fn formats() -> Vec<TableFormat>;
 
     /// Whether a [`Table`] or [`Stream`] is among them.
-    fn includes(_element: TypeId) -> bool {
-        true
-    }
-
-    /// How operators see them.
-    fn formats() -> Vec<TableFormat> {
-        Vec::new()
-    }
+    fn includes(element: TypeId) -> bool;
 }
 
 /// One element of a [`TableSet`].
@@ -63,15 +47,8 @@ pub trait TableLike {
     /// Describes the table or stream.
     fn entry() -> TableEntry;
 
-    /// How it is stored.
-    fn hooks() -> Option<TableHooks> {
-        None
-    }
-
     /// How operators see it.
-    fn format() -> Option<TableFormat> {
-        None
-    }
+    fn format() -> TableFormat;
 }
 
 /// A table, as an element of a [`TableSet`].
@@ -83,22 +60,12 @@ pub struct Rows<T>(std::marker::PhantomData<T>);
 pub struct Items<S>(std::marker::PhantomData<S>);
 
 impl<T: Table> TableLike for Rows<T> {
-    fn hooks() -> Option<TableHooks> {
-        Some(TableHooks {
-            tag: T::TAG,
-            reseal: if const { T::CREDENTIALS.is_some() } { Some(reseal_row::<T>) } else { None },
-            element: TypeId::of::<T>(),
-            key_fingerprint: T::Key::KEY_FINGERPRINT,
-            versions: versions::<T::Row>,
-        })
-    }
-
-    fn format() -> Option<TableFormat> {
+    fn format() -> TableFormat {
         // A key may be a credential too; see `Table::conceal_key`.
         let key = |key: &[u8]| {
             if T::CREDENTIALS.is_some() { HIDDEN.to_owned() } else { show_key::<T::Key>(key) }
         };
-        Some(TableFormat { tag: T::TAG, name: T::NAME, part: Part::Row, key, row: show_row::<T> })
+        TableFormat { tag: T::TAG, name: T::NAME, part: Part::Row, key, row: show_row::<T> }
     }
 
     fn entry() -> TableEntry {
@@ -109,19 +76,18 @@ impl<T: Table> TableLike for Rows<T> {
             show_key: show_key::<T::Key>,
             #[cfg(feature = "simulated")]
             row: Layout::of::<T::Row>(),
+            reseal: if const { T::CREDENTIALS.is_some() } { Some(reseal_row::<T>) } else { None },
+            element: TypeId::of::<T>(),
+            key_fingerprint: T::Key::KEY_FINGERPRINT,
+            versions: versions::<T::Row>,
         }
     }
 }
 
 impl<S: Stream> TableLike for Items<S> {
-    fn hooks() -> Option<TableHooks> {
-        let (element, versions) = (TypeId::of::<S>(), versions::<S::Item>);
-        Some(TableHooks { tag: S::TAG, reseal: None, element, key_fingerprint: 0, versions })
-    }
-
-    fn format() -> Option<TableFormat> {
+    fn format() -> TableFormat {
         let (key, row) = (show_key::<u64>, crate::registry::show::<S::Item>);
-        Some(TableFormat { tag: S::TAG, name: S::NAME, part: Part::Item, key, row })
+        TableFormat { tag: S::TAG, name: S::NAME, part: Part::Item, key, row }
     }
 
     fn entry() -> TableEntry {
@@ -132,6 +98,10 @@ impl<S: Stream> TableLike for Items<S> {
             show_key: show_key::<crate::Offset>,
             #[cfg(feature = "simulated")]
             row: Layout::of::<S::Item>(),
+            reseal: None,
+            element: TypeId::of::<S>(),
+            key_fingerprint: 0,
+            versions: versions::<S::Item>,
         }
     }
 }

@@ -12,8 +12,8 @@ use crate::key::Key;
 use crate::kind::Offset;
 use crate::limits::{
     BODY_BYTES_MAX, BULK_BYTES_MAX, EFFECTS_BYTES_MAX, ENTITY_KEY_BYTES_MAX,
-    INLINE_EFFECTS_BYTES_MAX, LARGE_SINCE, MESSAGES_MAX, ROW_BYTES_MAX, ROW_KEY_BYTES_MAX,
-    ROWS_WRITTEN_MAX, SCAN_ROWS_MAX, WAKE_UPS_MAX,
+    INLINE_EFFECTS_BYTES_MAX, MESSAGES_MAX, ROW_BYTES_MAX, ROW_KEY_BYTES_MAX, ROWS_WRITTEN_MAX,
+    SCAN_ROWS_MAX, WAKE_UPS_MAX,
 };
 use crate::scan::scan;
 pub use crate::scan::{Gaps, overlay};
@@ -431,8 +431,7 @@ impl<'a> Transaction<'a> {
         self.effects.bytes += bytes + EFFECT_BYTES;
         let max = if self.effects.is_bulk { BULK_BYTES_MAX } else { EFFECTS_BYTES_MAX };
         stop_above(max, self.effects.bytes, Limit::EffectsBytes);
-        let may_span = self.scope.release.runtime() >= LARGE_SINCE;
-        let inline_bytes = self.effects.bytes - if may_span { self.effects.table_bytes } else { 0 };
+        let inline_bytes = self.effects.bytes - self.effects.table_bytes;
         stop_above(INLINE_EFFECTS_BYTES_MAX, inline_bytes, Limit::EffectsBytes);
     }
 

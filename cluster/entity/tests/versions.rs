@@ -105,29 +105,3 @@ fn damaged_bytes_never_panic() {
     assert!(refused > 0, "validation is on");
     assert_eq!(Name::decode(&[0, 0]), Err(DataError::Invalid));
 }
-
-/// Services of release 3 may build a `TableEntry`, rely on `Data: Eq`, and match on a `Release`.
-#[test]
-fn code_of_release_3_compiles() {
-    use entity::registry::{TableEntry, TableLike, TableSet};
-
-    struct Own;
-    impl TableLike for Own {
-        fn entry() -> TableEntry {
-            TableEntry {
-                tag: 1,
-                name: "own",
-                #[cfg(feature = "simulated")]
-                show_key: |_| String::new(),
-                #[cfg(feature = "simulated")]
-                row: entity::layout::Layout::of::<u64>(),
-            }
-        }
-    }
-    fn is_eq<D: Data>(value: D) -> impl Eq {
-        value
-    }
-    assert_eq!(<(Own,)>::entries()[0].name, "own");
-    assert!(is_eq(ann(1)) != is_eq(ann(2)));
-    assert!(matches!(Release(1), Release::OLDEST));
-}

@@ -22,7 +22,7 @@ pub enum Topic {
     Node = 2,
     /// Calls between the parts of nodes.
     Rpc = 3,
-    /// [Quorum reads](crate::quorum_reads). Since release 4.
+    /// [Quorum reads](crate::quorum_reads).
     LogEnds = 4,
 }
 
@@ -85,7 +85,7 @@ const ASK: u8 = 1;
 const ANSWER: u8 = 2;
 /// A node that hears no other one calls. A call is not a sign of life: see the glossary.
 const CALL: u8 = 3;
-/// Asks whether the question with this number is in progress. Nodes before release 4 drop it, like any unknown kind.
+/// Asks whether the question with this number is in progress.
 const INQUIRY: u8 = 4;
 /// Confirms an inquiry.
 const IN_PROGRESS: u8 = 5;

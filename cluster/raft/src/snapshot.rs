@@ -32,9 +32,6 @@ const ATTEMPTS_MAX: u32 = 3;
 /// Most parts in flight: 4 MiB, which is 28 MB/s at a round trip of 150 ms.
 const WINDOW_PARTS_MAX: usize = 16;
 
-/// The release whose members take a part while they store the one before.
-const WINDOW_SINCE: Release = Release(5);
-
 /// How long a part may queue, beyond a round trip, before the window shrinks. Calls between nodes share that queue.
 const QUEUEING_MAX: Duration = Duration::from_millis(50);
 
@@ -136,7 +133,8 @@ struct Window {
 
 impl Window {
     fn new(release: Release) -> Self {
-        let parts_max = if release >= WINDOW_SINCE { WINDOW_PARTS_MAX } else { 1 };
+        // Members of the previous release take no part while they store the one before.
+        let parts_max = if release.is_finalized() { WINDOW_PARTS_MAX } else { 1 };
         Self { parts: 1, parts_max, fastest: Duration::MAX }
     }
 
@@ -268,7 +266,7 @@ mod tests {
 
     #[test]
     fn the_window_grows_until_parts_queue() {
-        let mut window = Window::new(WINDOW_SINCE);
+        let mut window = Window::new(Release::NEWEST);
         let mut after = |count, millis| {
             (0..count).for_each(|_| window.adapt(Duration::from_millis(millis)));
             window.parts

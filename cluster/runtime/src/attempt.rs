@@ -11,7 +11,7 @@ use cluster::request::{Answer, Failure, Request};
 use cluster::sharing::GroupId;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
-use entity::{Release, Time};
+use entity::Time;
 use raft::peers::{NoAnswer, Question, Topic};
 use tasks::Moment;
 use tokio::sync::oneshot;
@@ -22,9 +22,6 @@ use crate::client::REQUEST_DEADLINE;
 use crate::router::{ATTEMPT_TIMEOUT, LANE, Router, Target};
 use crate::shard::{Inbox, Item};
 use crate::wire::{Message, Reply};
-
-/// The release whose nodes read the deadlines of requests.
-const DEADLINES_SINCE: Release = Release(4);
 
 /// Poll interval for the quorum, once the time for retries is over.
 const QUORUM_PERIOD: Duration = Duration::from_millis(200);
@@ -109,8 +106,7 @@ impl Router {
         deadline: Moment,
     ) -> Result<Vec<Answer>, NoAnswer> {
         let (count, group) = (requests.len(), self.group_of(shard));
-        let time_left = (self.roster().release() >= DEADLINES_SINCE)
-            .then(|| deadline - self.peers().context().now());
+        let time_left = Some(deadline - self.peers().context().now());
         let message = Message::Requests(shard, requests, time_left);
         let asked = self.exchange(group, node, message, deadline).await;
         let mut reply = self.reply_of_leader(group, node, asked)?;

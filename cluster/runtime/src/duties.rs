@@ -9,7 +9,8 @@ use crate::host::Host;
 use crate::node::LATE;
 use crate::supervisor::{Child, Supervisor};
 use crate::{
-    balancer, compactor, detector, member_id, migration, progress, quiescence, readiness, reads,
+    balancer, compactor, detector, floor, member_id, migration, progress, quiescence, readiness,
+    reads,
 };
 
 /// Starts all of them.
@@ -100,6 +101,10 @@ fn host_all(host: &Host, branch: &Supervisor) {
                     context.sleep(LATE).await;
                 }
                 let now = roster.borrow_and_update().clone();
+                if now.is_below_floor() {
+                    floor::raise(host.router()).await;
+                    continue;
+                }
                 for group in host.groups(&now) {
                     run(&all, &host, group);
                 }

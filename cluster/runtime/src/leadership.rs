@@ -7,7 +7,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cluster::meta::{Member, homes};
+use cluster::meta::Member;
 use cluster::sharing::is_shared;
 use cluster::slots::{META, ShardId};
 use entity::Release;
@@ -61,9 +61,9 @@ impl Leadership<'_> {
     ) -> Result<(), QuorumLost> {
         let Self { parts, group, .. } = *self;
         let (release, mut tasks) = (parts.router.roster().releases(), Tasks::default());
-        let reads = (release >= homes::SINCE).then(|| parts.quorum_reads.clone());
+        let reads = parts.quorum_reads.clone();
         let ledgers = if is_shared(group.id()) {
-            let (log, writing) = SharedLog::open(RaftLedger::new(group.clone(), reads));
+            let (log, writing) = SharedLog::open(RaftLedger::new(group.clone(), Some(reads)));
             tasks.0.push(group.context().spawn(writing));
             Ledgers::Shared(log)
         } else if let Some(fdb) = parts.fdb.clone().filter(|_| group.id() != META.0) {
@@ -206,6 +206,8 @@ async fn keep_running(tenant: Tenant) {
 
 /// What the leader of the meta group does for all shards.
 async fn lead_cluster(parts: &Parts) {
+    // Below the floor no shard runs, so none could be moved.
+    parts.router.wait_for(|it| it.cluster.release >= Release::OLDEST.0).await;
     tokio::join!(
         driver::drive(parts),
         splitter::end_splits(&parts.router),

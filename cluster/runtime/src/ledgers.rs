@@ -18,7 +18,7 @@ use tokio::sync::Notify;
 /// Where the shards of a group commit.
 #[derive(Clone)]
 pub(crate) enum Ledgers {
-    Dedicated(Group, Option<QuorumReads>),
+    Dedicated(Group, QuorumReads),
     Shared(SharedLog),
     /// With the threads of detached runs.
     FoundationDb(Fdb, NodeContext, Offload),
@@ -38,7 +38,7 @@ impl Ledgers {
     pub(crate) fn open(&self, shard: ShardId, above: u64) -> OpenLedger {
         match self {
             Self::Dedicated(group, reads) => {
-                let ledger = RaftLedger::new(group.clone(), reads.clone());
+                let ledger = RaftLedger::new(group.clone(), Some(reads.clone()));
                 OpenLedger { news: ledger.news(), rows: None, ledger: Box::new(ledger) }
             }
             Self::Shared(log) => {

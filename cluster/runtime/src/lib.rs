@@ -30,6 +30,7 @@
 //! | [`balancer`]            | balances leaders by load, and splits busy shards                                 |
 //! | `quiescence`            | stops the heartbeats of idle groups                                              |
 //! | [`meta`]                | client for the meta group                                                        |
+//! | `floor`                 | raises a release that is too old for this program                                |
 //! | `health`                | node health: what the checks below know                                           |
 //! | `detector`              | failure detector: heartbeats                                                     |
 //! | `quorum`                | diagnosis of a lost quorum, for messages                                         |
@@ -67,6 +68,7 @@ pub mod disk;
 mod driver;
 mod duties;
 mod elections;
+mod floor;
 pub mod follow;
 mod health;
 pub mod host;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::request::{Answer, Failure};
 use cluster::transport::{Lane, NodeId};
-use entity::limits::{ANSWER_BYTES_MAX, LARGE_SINCE};
+use entity::limits::ANSWER_BYTES_MAX;
 use entity::registry::Outcome;
 use entity::{Time, data};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -60,7 +60,7 @@ impl Router {
     /// The reply that carries answers to another node.
     pub(crate) fn reply_with(&self, mut answers: Vec<Answer>, time: Time) -> Reply {
         let bytes: usize = outcomes(&mut answers).map(|it| it.len()).sum();
-        if bytes <= INLINE_BYTES_MAX || self.roster().release() < LARGE_SINCE {
+        if bytes <= INLINE_BYTES_MAX {
             return Reply::Answers(answers, time);
         }
         let (router, id) = (self.clone(), self.peers().context().seed());

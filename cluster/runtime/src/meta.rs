@@ -3,14 +3,15 @@
 use std::fmt::{self, Debug, Display, Formatter};
 use std::time::Duration;
 
-use cluster::meta::api::TakeIncarnations;
+use bytes::Bytes;
+use cluster::meta::api::{Describe, Description, TakeIncarnations};
 use cluster::meta::application::FinalizeApplication;
-use cluster::meta::{MetaKey, Metas};
+use cluster::meta::{Cluster, MetaKey, Metas};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
 use cluster::slots::META;
 use entity::digest::sha256;
 use entity::registry::Outcome;
-use entity::{Address, Caller, Command, Data, Id, Key, Kind, Release};
+use entity::{Address, Caller, Command, Data, Id, Key, Kind, Never, Query, Release};
 
 use crate::router::Router;
 
@@ -57,6 +58,13 @@ fn writes_below(router: &Router, release: u16) -> bool {
         })
 }
 
+/// The cluster-wide state as the leader of the meta group has it, whereas a roster may be stale. None without an answer.
+pub async fn cluster(router: &Router) -> Option<Cluster> {
+    let body = Describe {}.encoded(Release::NEWEST);
+    let described = send::<Description, Never>(router, Verb::Query, Describe::TAG, body).await;
+    Some(described.ok()?.cluster)
+}
+
 /// Why the meta group has not done something.
 #[derive(Debug)]
 pub enum MetaError<E> {
@@ -100,19 +108,27 @@ where
 {
     let body = command.encoded(Release::NEWEST);
     let name = RequestId::outside(Id(0), key, sha256(&body));
+    send(router, Verb::Command(name), C::TAG, body).await
+}
+
+async fn send<R: Data, E: Data>(
+    router: &Router,
+    verb: Verb,
+    tag: u16,
+    body: Bytes,
+) -> Result<R, MetaError<E>> {
     let to = Address { kind: Metas::TAG, key: MetaKey.to_bytes() };
-    let (caller, verb) = (Caller::Operator, Verb::Command(name));
-    let trace = Trace::default();
-    let request = Request { to, caller, verb, tag: C::TAG, body, trace };
+    let request =
+        Request { to, caller: Caller::Operator, verb, tag, body, trace: Trace::default() };
     let deadline = router.peers().context().now() + TIMEOUT;
     let mut answers = router.ask(META, vec![request], deadline).await;
     let failed = |error: &dyn Display| MetaError::Failed(error.to_string());
     match answers.pop() {
         Some(Answer::Outcome(Outcome::Reply(bytes))) => {
-            C::Reply::decode(&bytes).map_err(|error| failed(&error))
+            R::decode(&bytes).map_err(|error| failed(&error))
         }
         Some(Answer::Outcome(Outcome::Refusal(bytes))) => {
-            Err(C::Error::decode(&bytes).map_or_else(|error| failed(&error), MetaError::Refused))
+            Err(E::decode(&bytes).map_or_else(|error| failed(&error), MetaError::Refused))
         }
         Some(Answer::Failure(failure)) => {
             Err(router.lost_quorum(META..).map_or_else(|| failed(&failure), MetaError::Failed))

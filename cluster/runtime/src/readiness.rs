@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster::meta::{Member, Roster, homes};
+use cluster::meta::{Member, Roster};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
@@ -55,6 +55,8 @@ pub enum Unready {
 pub enum NotReady {
     /// It does not know yet that it is in a cluster.
     NoCluster,
+    /// The release of the cluster is too old, and is raised once all nodes run this program.
+    BelowFloor,
     /// Its disk does not complete writes.
     DiskStalled,
     /// Its replicas of these shards do not count.
@@ -138,17 +140,9 @@ async fn check(parts: &Parts, group: &Group) {
 /// Waits until this node's replica of a group has applied all that is committed. False if it stops before that.
 async fn pass_barrier(parts: &Parts, id: GroupId) -> bool {
     while let Some(group) = parts.router.group(id) {
-        let roster = parts.router.roster();
-        let has_passed = if roster.release() >= homes::SINCE {
-            parts.quorum_reads.catch_up(&group, parts.clock.now()).await.is_some()
-        } else {
-            // Nodes of earlier releases do not answer the question of a barrier.
-            let status = group.status();
-            roster.cluster.incarnation > 0
-                && status.leader.is_some()
-                && status.applied >= status.committed
-        };
-        if has_passed {
+        if parts.router.roster().cluster.incarnation > 0
+            && parts.quorum_reads.catch_up(&group, parts.clock.now()).await.is_some()
+        {
             return true;
         }
         group.context().tick(RETRY_PERIOD).await;
@@ -160,6 +154,9 @@ fn assess(parts: &Parts) -> Result<(), NotReady> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     if roster.cluster.incarnation == 0 || !roster.nodes.contains_key(&me) {
         return Err(NotReady::NoCluster);
+    }
+    if roster.is_below_floor() {
+        return Err(NotReady::BelowFloor);
     }
     let (assigned, predecessor) = (roster.hosted(me), predecessor(&roster, me));
     let is_drained = roster.drains.contains_key(&me);

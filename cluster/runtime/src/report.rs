@@ -93,7 +93,7 @@ pub struct LedReport {
 pub struct BlobReport {
     /// The id of the store that it writes to, once no upload to another one is open.
     pub store: Option<Id>,
-    /// The id of the store that its setting `place` names, or else of its own folder of release 2.
+    /// The id of the store that its setting `place` names, or else of the folder that it had to itself before blobs were replicated.
     pub place: Option<Id>,
     /// Whether `place` is set.
     pub is_place_set: bool,

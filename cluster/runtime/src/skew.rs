@@ -39,9 +39,6 @@ const JUMP_GRACE: Duration = Duration::from_millis(20);
 /// The [service](crate::rpc) that answers with a node's cluster time, if that is confirmed.
 const SERVICE: &str = "clock";
 
-/// The first release whose nodes have that service.
-const SERVICE_SINCE: Release = Release(5);
-
 /// Timeout of a call to it, and the pause between two.
 const SERVICE_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -254,7 +251,8 @@ pub(crate) async fn share_time(parts: &Parts) {
         while !clock.is_confirmed() {
             context.sleep(SERVICE_TIMEOUT).await;
             let lacks_majority = health.skew.verdict.with(|it| it.no_majority_since.is_some());
-            if !lacks_majority || router.roster().release() < SERVICE_SINCE {
+            // Nodes of the previous release lack the service.
+            if !lacks_majority || !router.roster().release().is_finalized() {
                 continue;
             }
             let readings = join_all(voters(parts).into_iter().map(|it| ask_time(parts, it))).await;

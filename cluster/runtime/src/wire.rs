@@ -20,7 +20,7 @@ use crate::report::NodeReport;
 /// A message between nodes.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Message {
-    /// Requests to entities of one shard, and from release 4 on how long their caller waits. Answered with a [`Reply`].
+    /// Requests to entities of one shard, and how long their caller waits. Answered with a [`Reply`].
     Requests(ShardId, Vec<Request>, Option<Duration>),
     /// An envelope for a shard.
     Envelope(ShardId, Bytes),
@@ -129,11 +129,10 @@ enum MessageV1 {
     Report,
     Ending { heirs: Vec<HeirV1> },
     Mail { to: String, body: Vec<u8> },
-    // Span and depth of each request's trace, if any is sampled. Release 3.
+    // Span and depth of each request's trace, if any is sampled.
     SampledRequests { shard: u32, requests: Vec<RequestV1>, spans: Vec<(u64, u8)> },
-    // Release 4. It has no spans if none is sampled.
+    // It has no spans if none is sampled.
     TimedRequests { shard: u32, requests: Vec<RequestV1>, spans: Vec<(u64, u8)>, millis: u32 },
-    // Release 4.
     Part { part: AnswerPart },
 }
 
@@ -169,7 +168,6 @@ enum ReplyV1 {
     Watched { watched: Option<Watched> },
     Report { report: NodeReport },
     Delivery { delivery: Delivery },
-    // Release 4.
     Held { answers: Vec<AnswerV1>, time: Time, held: Held },
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use entity::registry::Changed;
 use entity::transaction::{Effects, Message};
-use entity::{Address, Durability, Id, Time, Upgrade};
+use entity::{Address, Durability, Id, Time};
 
 use super::batch::InFlight;
 use super::interface::Output;
@@ -75,7 +75,7 @@ impl Executor {
             let stored = WakeUpV1 { to: address.clone(), command, body };
             self.batch.write(key.clone(), Some(encode(&stored, self.setup.release)));
             self.spans.set_wake_up(&key, wake_up.at.since(time));
-            self.wake_ups.insert((wake_up.at, key), WakeUp::up(stored));
+            self.wake_ups.insert((wake_up.at, key), WakeUp::from(stored));
         }
     }
 

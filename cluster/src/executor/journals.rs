@@ -13,7 +13,7 @@ use std::mem::take;
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::limits::{INLINE_EFFECTS_BYTES_MAX, LARGE_SINCE};
+use entity::limits::INLINE_EFFECTS_BYTES_MAX;
 use entity::registry::{Outcome, Ran};
 use entity::transaction::{Effects, Limit, Order, Part, Range, Want};
 use entity::{Address, Durability, Time};
@@ -130,7 +130,6 @@ impl Executor {
         if !self.is_large(&effects)
             || !matches!(ran, Ran::Done { outcome: Outcome::Reply(_), .. })
             || self.durability(address) == Durability::Ephemeral
-            || self.setup.release < LARGE_SINCE
         {
             return Some((ran, effects));
         }

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use entity::{Id, Release};
+use entity::Id;
 
 use super::control::Awaited;
 use super::messages::Message;
@@ -17,9 +17,6 @@ use super::shard::Executor;
 use super::stored::{WakeUp, encode};
 use crate::slots::{ShardId, Slot};
 use crate::storage;
-
-/// The first release that reads stored messages.
-const SINCE: Release = Release(4);
 
 /// What a message takes in memory besides its bodies, in bytes, roughly.
 const OVERHEAD_BYTES: usize = 256;
@@ -68,17 +65,14 @@ impl Executor {
             && !is_for_shard(&message.to)
             && !probe::mutant!(MailboxOvertaken);
         // A message that has run from its link is older than any in the mailbox.
-        (has_one || self.queue.is_slow(&message.to) && self.has_mailboxes())
+        (has_one || self.queue.is_slow(&message.to) && !probe::mutant!(SlowEntityHoldsLink))
             && !self.mailboxes.running.contains(&link)
     }
 
     /// Whether messages may leave their links now.
     fn has_mailbox_room(&self) -> bool {
-        self.has_mailboxes() && self.mailboxes.bytes < self.setup.knobs.outbox_bytes_soft
-    }
-
-    pub(super) fn has_mailboxes(&self) -> bool {
-        self.setup.release >= SINCE && !probe::mutant!(SlowEntityHoldsLink)
+        !probe::mutant!(SlowEntityHoldsLink)
+            && self.mailboxes.bytes < self.setup.knobs.outbox_bytes_soft
     }
 
     /// Moves the next message of a link to its mailbox. Without room the link waits, which slows its senders.

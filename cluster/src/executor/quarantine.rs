@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use entity::{Address, Caller, Release, Time};
+use entity::{Address, Caller, Time};
 
 use super::mailboxes::bytes_of;
 use super::monitor::HandlerFault;
@@ -21,9 +21,6 @@ use super::stored::{QuarantineState, Quarantined, WakeUp, encode};
 use crate::limits::{FAULT_AGE_MAX, PANICS_MAX};
 use crate::slots::META;
 use crate::storage;
-
-/// The first release that stores when an entity was released.
-const RELEASES_STORED_SINCE: Release = Release(5);
 
 /// Most bytes of a reason that are kept.
 const REASON_BYTES_MAX: usize = 1_000;
@@ -136,8 +133,7 @@ impl Executor {
     /// Whether a further message to a key may be parked.
     pub(super) fn has_parking_room(&self, key: &[u8]) -> bool {
         let (all, knobs) = (&self.quarantines, &self.setup.knobs);
-        self.has_mailboxes()
-            && all.parked_bytes < knobs.outbox_bytes_hard
+        all.parked_bytes < knobs.outbox_bytes_hard
             && all.parked.get(key).is_none_or(|it| it.bytes < knobs.outbox_bytes_soft)
     }
 
@@ -263,7 +259,8 @@ impl Executor {
         }
         released.insert(row.entity.clone(), since);
         let row = Quarantined { since, state: QuarantineState::Released, ..row };
-        let stored = (release >= RELEASES_STORED_SINCE).then(|| encode(&row, release));
+        // The previous release would take the row for a quarantine.
+        let stored = release.is_finalized().then(|| encode(&row, release));
         self.batch.write(storage::quarantine(&row.entity), stored);
     }
 

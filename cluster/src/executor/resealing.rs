@@ -4,9 +4,9 @@
 //! that spares later activations the pass. One with another key removes the mark before it writes anything else.
 
 use bytes::Bytes;
+use entity::Key;
 use entity::sealing::{Resealed, Sealer, purpose_of};
 use entity::transaction::{Order, Part, Range, Read, Want};
-use entity::{Key, Release};
 
 use super::operate::Missing;
 use super::overlay::Newest;
@@ -51,15 +51,14 @@ struct Page {
 impl Executor {
     /// The sealer for what this activation writes. The meta group has no credentials, and has to work under any secret.
     pub(super) fn sealer(&self) -> &Sealer {
-        let release = if self.setup.shard == META { Release::OLDEST } else { self.setup.release };
-        self.setup.registry.settings.sealer.at(release)
+        if self.setup.shard == META { Sealer::none() } else { &self.setup.registry.settings.sealer }
     }
 
     /// Identifies the key that seals and the tables with credentials, so that a new such table gets a pass too.
     fn own_mark(&self) -> Option<Bytes> {
         let mut purpose = b"mark".to_vec();
         for family in self.setup.registry.kinds() {
-            for table in family.table_hooks.iter().filter(|it| it.reseal.is_some()) {
+            for table in family.tables.iter().filter(|it| it.reseal.is_some()) {
                 (family.tag, table.tag).encode(&mut purpose);
             }
         }
@@ -157,7 +156,7 @@ impl Executor {
     fn resealed<'k>(&self, key: &'k [u8], row: &Bytes) -> (&'k [u8], Resealed) {
         let resealed = storage::entity_of(key).and_then(|(_, kind, entity, rest)| {
             let ([_, tag], own) = rest.split_first_chunk()?;
-            let reseal = self.family(kind).table_hooks.iter().find(|it| it.tag == *tag)?.reseal?;
+            let reseal = self.family(kind).tables.iter().find(|it| it.tag == *tag)?.reseal?;
             let purpose = purpose_of(kind, entity);
             let resealed = reseal(self.sealer(), self.setup.release.runtime(), &purpose, own, row)?;
             Some((&key[..key.len() - own.len()], resealed))
@@ -224,7 +223,7 @@ impl Executor {
         let (slot, kind) = <(u16, u16)>::from_bytes(&key[..4]).expect("every key has both");
         let family = self.setup.registry.kind(kind).filter(|it| it.has_credentials());
         if let Some((family, (.., rest))) = family.zip(storage::entity_of(key)) {
-            let tables = family.table_hooks.iter().filter(|it| it.reseal.is_some());
+            let tables = family.tables.iter().filter(|it| it.reseal.is_some());
             let starts = tables.map(|it| [Part::Row as u8, it.tag]);
             let start = starts.filter(|it| rest.starts_with(it) || rest < &it[..]).min();
             let (entity, start) = (&key[..key.len() - rest.len()], start.unwrap_or([u8::MAX; 2]));

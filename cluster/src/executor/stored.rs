@@ -8,7 +8,7 @@ use entity::{Address, Data, Release, Time, Upgrade, data};
 use crate::envelope::Refused;
 
 /// A wake-up, or a message in a [mailbox](super::mailboxes).
-#[data(version = 2, release = 4, previous = WakeUpV1)]
+#[data(version = 2, previous = WakeUpV1)]
 pub(super) struct WakeUp {
     /// Who wants to be woken.
     pub(super) to: Address,
@@ -22,7 +22,7 @@ pub(super) struct WakeUp {
     pub(super) refused: Option<Refused>,
 }
 
-/// A [`WakeUp`] that is no message. Those are still written in this layout.
+/// A [`WakeUp`] that is no message. Timers are written in this shorter layout.
 #[data]
 pub(super) struct WakeUpV1 {
     pub(super) to: Address,
@@ -30,13 +30,9 @@ pub(super) struct WakeUpV1 {
     pub(super) body: Vec<u8>,
 }
 
-impl Upgrade<WakeUpV1> for WakeUp {
-    fn up(WakeUpV1 { to, command, body }: WakeUpV1) -> Self {
+impl From<WakeUpV1> for WakeUp {
+    fn from(WakeUpV1 { to, command, body }: WakeUpV1) -> Self {
         Self { to, command, body, from: None, refused: None }
-    }
-
-    fn down(&self) -> WakeUpV1 {
-        WakeUpV1 { to: self.to.clone(), command: self.command, body: self.body.clone() }
     }
 }
 
@@ -211,7 +207,7 @@ mod tests {
     fn stored_bytes_do_not_change() {
         let entity = Address { kind: 7, key: b"ann".to_vec() };
         let wake_up = WakeUpV1 { to: entity.clone(), command: 2, body: vec![1, 0] };
-        let message = WakeUp { from: Some(entity.clone()), ..Upgrade::up(wake_up.clone()) };
+        let message = WakeUp { from: Some(entity.clone()), ..wake_up.clone().into() };
         let quarantined: Quarantined =
             Upgrade::up(QuarantinedV1 { entity, since: Time(5), panic: "no".into() });
         let hex = |row: Bytes| row.iter().fold(String::new(), |text, it| format!("{text}{it:02x}"));
@@ -234,7 +230,7 @@ mod tests {
                 "0200616e6e0700fbffffff0300000005000000000000006e6fffffffffffff02",
             ),
             (
-                hex(encode(&quarantined, Release(4))),
+                hex(encode(&quarantined, Release::OLDEST)),
                 "0100616e6e0700fbffffff0300000005000000000000006e6fffffffffffff",
             ),
             (

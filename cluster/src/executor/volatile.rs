@@ -8,7 +8,6 @@ use std::mem::{replace, take};
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::limits::LARGE_SINCE;
 use entity::transaction::Part;
 use entity::{Address, Time};
 
@@ -59,7 +58,7 @@ impl Executor {
     }
 
     fn can_save(&self) -> bool {
-        self.setup.release >= LARGE_SINCE && self.admission != Admission::Freeing
+        self.admission != Admission::Freeing
     }
 
     pub(super) fn is_suspended(&self, address: &Address) -> bool {

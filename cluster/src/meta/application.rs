@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use entity::application::{BUILTIN, Catalog};
-use entity::{Answer, Context, Handle, Never, Problem, Refusal, Release, Table, data, refusals};
+use entity::{
+    Answer, Context, Handle, Never, Problem, ProblemClass, Release, Table, data, refusals,
+};
 
 use super::api::NODES_MAX;
 use super::entity::{Meta, Nodes, is_node};
-use super::refusals::MoveError;
 use super::roster::Roster;
 use crate::transport::NodeId;
 
@@ -97,7 +98,7 @@ refusals! {
 
 /// The problem of a request that needs a release which is not finalized.
 pub fn not_finalized() -> Problem {
-    MoveError::NotFinalized.problem().class.because(
+    ProblemClass { status: 409, code: "cluster_not_finalized" }.because(
         "This needs a field, command or kind of the new release. Upgrade all nodes, run `finalize`, and try again.",
     )
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use entity::{Context, Handle, Id, Table, Time, data};
 
 use super::entity::{Meta, is_node};
-use super::moves::is_finalized;
 use super::refusals::{BackupError, MetaError};
 use crate::transport::NodeId;
 
@@ -91,9 +90,6 @@ impl Handle<LeaseBackup> for Meta {
     fn handle(&mut self, lease: LeaseBackup, cx: &mut Cx<'_>) -> Result<Id, BackupError> {
         if !is_node(cx) {
             return Err(BackupError::Forbidden);
-        }
-        if !is_finalized(&self.cluster) {
-            return Err(BackupError::NotFinalized);
         }
         let state = cx.get::<Backups>(&0);
         let held = state.and_then(|it| it.lease);

@@ -15,9 +15,9 @@ use super::api::{
 use super::application::{Catalogs, Programs};
 use super::backups::{Backups, Restores};
 use super::grouping::groups_for;
-use super::homes::{self, GroupCount, GroupsNeeded, Home, Homes};
+use super::homes::{GroupCount, GroupsNeeded, Home, Homes};
 use super::leaders::{Leaders, Regions};
-use super::moves::{Drains, Pins, Stores, forget, holds_shards, is_finalized};
+use super::moves::{Drains, Pins, Stores, forget, holds_shards};
 use super::pause::Pauses;
 use super::refusals::{
     AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, ResumeError,
@@ -190,12 +190,12 @@ impl Meta {
 
     /// Gives each shard its first group. They are dedicated if there are to be as many groups as shards.
     fn first_groups(&mut self, nodes: &[NodeRecord], cx: &mut Context<'_, Self>) -> Vec<GroupId> {
-        let Cluster { shards, copies, release, .. } = self.cluster;
+        let Cluster { shards, copies, .. } = self.cluster;
         let count = match cx.setting::<GroupCount>() {
             0 => groups_for(nodes.iter().filter(|it| it.weight > 0).count(), copies) as u64,
             count => count,
         };
-        if count >= shards.into() || release < homes::SINCE.0 {
+        if count >= shards.into() {
             return (0..shards).collect();
         }
         let groups: Vec<_> = (0..count).map(|_| self.new_group()).collect();
@@ -322,7 +322,7 @@ impl Handle<Resume> for Meta {
             return Err(ResumeError::Ahead);
         }
         if cx.get::<Nodes>(&node).is_none() {
-            let is_removed = node <= self.last_node && is_finalized(&self.cluster);
+            let is_removed = node <= self.last_node;
             return Err(if is_removed { ResumeError::Removed } else { ResumeError::Unknown });
         }
         let newest = starts.newest().filter(|_| starts.marks.len() <= STARTS_KEPT);

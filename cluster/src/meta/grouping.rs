@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::homes::{Home, SINCE};
+use super::homes::Home;
 use super::roster::Roster;
 use crate::placement::{pin, spread};
 use crate::sharing::{GroupId, SHARED_ABOVE, is_shared};
@@ -135,7 +135,7 @@ impl Roster {
     ) -> Option<(ShardId, GroupId)> {
         let is_busy =
             self.splitting().is_some() || self.homes.values().any(|it| it.migration.is_some());
-        if is_busy || self.release() < SINCE {
+        if is_busy {
             return None;
         }
         let new = self.next_group();

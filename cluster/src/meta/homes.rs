@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use entity::setting::Settings;
-use entity::{Context, Handle, Release, Setting, Table, Time, data, refusals};
+use entity::{Context, Handle, Setting, Table, Time, data, refusals};
 
 use super::api::{Assignment, COPIES_MAX, Member, SHARDS_MAX};
 use super::entity::{Assignments, Meta, Nodes, all, is_node};
@@ -14,9 +14,6 @@ use crate::slots::ShardId;
 use crate::transport::NodeId;
 
 type Cx<'a> = Context<'a, Meta>;
-
-/// The first release with shared groups.
-pub const SINCE: Release = Release(4);
 
 /// How many Raft groups replicate the shards. With 0 it follows the size of the cluster.
 #[derive(Debug)]
@@ -130,19 +127,17 @@ refusals! {
     /// Why a step of a migration is not taken.
     pub MigrateError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
+        // Unused. It keeps its place, because replies are stored.
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
         Changed => 409 "migration_changed" "The shard, the group or its nodes have changed meanwhile. Look again.",
     }
 }
 
-impl Meta {
-    fn check_migration(&self, cx: &Cx<'_>) -> Result<(), MigrateError> {
-        if !is_node(cx) {
-            return Err(MigrateError::Forbidden);
-        }
-        if self.cluster.release < SINCE.0 { Err(MigrateError::NotFinalized) } else { Ok(()) }
-    }
+fn check_migration(cx: &Cx<'_>) -> Result<(), MigrateError> {
+    if is_node(cx) { Ok(()) } else { Err(MigrateError::Forbidden) }
+}
 
+impl Meta {
     /// A number for a shared group. It comes from the counter of lives, so a roster shows whether it is older than a group.
     pub(super) fn new_group(&mut self) -> GroupId {
         SHARED_ABOVE + self.life()
@@ -177,7 +172,7 @@ pub(super) fn home(shard: ShardId, cx: &Cx<'_>) -> Option<Home> {
 
 impl Handle<Migrate> for Meta {
     fn handle(&mut self, migrate: Migrate, cx: &mut Cx<'_>) -> Result<(), MigrateError> {
-        self.check_migration(cx)?;
+        check_migration(cx)?;
         let Migrate { shard, epoch, step } = migrate;
         let known = home(shard, cx).filter(|it| it.epoch == epoch && shard.0 < self.cluster.shards);
         let mut home = known.ok_or(MigrateError::Changed)?;
@@ -215,7 +210,7 @@ impl Handle<Migrate> for Meta {
 
 impl Handle<NeedGroups> for Meta {
     fn handle(&mut self, need: NeedGroups, cx: &mut Cx<'_>) -> Result<(), MigrateError> {
-        self.check_migration(cx)?;
+        check_migration(cx)?;
         cx.put::<GroupsNeeded>(&0, &need);
         Ok(())
     }

@@ -5,6 +5,7 @@ use entity::{Context, Handle, Table, data};
 use super::api::NODES_MAX;
 use super::entity::{Meta, Nodes};
 use super::homes::home;
+use super::moves::check_move;
 use super::refusals::MoveError;
 use crate::placement::region;
 use crate::slots::ShardId;
@@ -50,7 +51,7 @@ pub struct PreferRegion {
 
 impl Handle<PreferLeader> for Meta {
     fn handle(&mut self, prefer: PreferLeader, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        self.check_move(cx)?;
+        check_move(cx)?;
         let group = home(prefer.shard, cx).ok_or(MoveError::Shard)?.group;
         cx.get::<Nodes>(&prefer.node.0).ok_or(MoveError::Node)?;
 
@@ -61,7 +62,7 @@ impl Handle<PreferLeader> for Meta {
 
 impl Handle<PreferRegion> for Meta {
     fn handle(&mut self, prefer: PreferRegion, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        self.check_move(cx)?;
+        check_move(cx)?;
         let nodes = cx.scan_all::<Nodes>(NODES_MAX);
         let is_known = |name: &str| nodes.iter().any(|(_, it)| region(&it.zone) == Some(name));
         if !prefer.region.as_deref().is_none_or(is_known) {

@@ -3,8 +3,8 @@
 use entity::{Context, Handle, Table};
 
 use super::api::{
-    BlobStores, Cluster, Drain, NODES_MAX, NodeRecord, PinShard, RemoveNode, SetBlobStores,
-    SetDrain, SetWeight, WEIGHT_MAX,
+    BlobStores, Drain, NODES_MAX, NodeRecord, PinShard, RemoveNode, SetBlobStores, SetDrain,
+    SetWeight, WEIGHT_MAX,
 };
 use super::application::Programs;
 use super::entity::{Assignments, Followers, LastStarts, Meta, Nodes, all, is_node};
@@ -14,9 +14,6 @@ use crate::slots::ShardId;
 use crate::transport::NodeId;
 
 type Cx<'a> = Context<'a, Meta>;
-
-/// The first release that knows these tables. Earlier ones would place shards without them.
-const RELEASE: u16 = 3;
 
 /// The nodes that are drained, by number.
 pub enum Drains {}
@@ -48,23 +45,13 @@ impl Table for Stores {
     type Row = BlobStores;
 }
 
-/// Whether all nodes know moves, and keep copies of blobs.
-pub fn is_finalized(cluster: &Cluster) -> bool {
-    cluster.release >= RELEASE
-}
-
-impl Meta {
-    pub(super) fn check_move(&self, cx: &Cx<'_>) -> Result<(), MoveError> {
-        if !is_node(cx) {
-            return Err(MoveError::Forbidden);
-        }
-        if is_finalized(&self.cluster) { Ok(()) } else { Err(MoveError::NotFinalized) }
-    }
+pub(super) fn check_move(cx: &Cx<'_>) -> Result<(), MoveError> {
+    if is_node(cx) { Ok(()) } else { Err(MoveError::Forbidden) }
 }
 
 impl Handle<SetWeight> for Meta {
     fn handle(&mut self, set: SetWeight, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        self.check_move(cx)?;
+        check_move(cx)?;
         let SetWeight { node: NodeId(node), weight } = set;
         let record = cx.get::<Nodes>(&node).ok_or(MoveError::Node)?;
         if weight > WEIGHT_MAX {
@@ -84,7 +71,7 @@ impl Handle<SetWeight> for Meta {
 
 impl Handle<SetDrain> for Meta {
     fn handle(&mut self, set: SetDrain, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        self.check_move(cx)?;
+        check_move(cx)?;
         let NodeId(node) = set.node;
         cx.get::<Nodes>(&node).ok_or(MoveError::Node)?;
         let Some(drain) = set.drain else {
@@ -111,7 +98,7 @@ impl Handle<SetDrain> for Meta {
 
 impl Handle<RemoveNode> for Meta {
     fn handle(&mut self, remove: RemoveNode, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        self.check_move(cx)?;
+        check_move(cx)?;
         let NodeId(node) = remove.node;
         if cx.get::<Nodes>(&node).is_none() {
             return Ok(());
@@ -128,7 +115,7 @@ impl Handle<RemoveNode> for Meta {
 
 impl Handle<PinShard> for Meta {
     fn handle(&mut self, pin: PinShard, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        self.check_move(cx)?;
+        check_move(cx)?;
         home(ShardId(pin.shard), cx).ok_or(MoveError::Shard)?;
         let Some(node) = pin.node else {
             cx.remove::<Pins>(&pin.shard);
@@ -146,7 +133,7 @@ impl Handle<PinShard> for Meta {
 
 impl Handle<SetBlobStores> for Meta {
     fn handle(&mut self, set: SetBlobStores, cx: &mut Cx<'_>) -> Result<(), MoveError> {
-        self.check_move(cx)?;
+        check_move(cx)?;
         if cx.get::<Stores>(&0) != set.before {
             return Err(MoveError::Changed);
         }

@@ -1,13 +1,11 @@
 //! Pause of the cluster, for drills: it answers requests, but runs no wake-up, job or function, and sends no alert.
 
-use entity::{Context, Handle, Problem, ProblemClass, Release, Table, data};
+use entity::{Context, Handle, Problem, ProblemClass, Table, data};
 
 use super::entity::Meta;
+use super::moves::check_move;
 use super::refusals::MoveError;
 use super::roster::Roster;
-
-/// The first release whose nodes heed a pause.
-pub const SINCE: Release = Release(4);
 
 const PAUSED: ProblemClass = ProblemClass { status: 503, code: "cluster_paused" };
 
@@ -31,11 +29,7 @@ pub struct SetPause {
 
 impl Handle<SetPause> for Meta {
     fn handle(&mut self, set: SetPause, cx: &mut Context<'_, Self>) -> Result<(), MoveError> {
-        self.check_move(cx)?;
-        if self.cluster.release < SINCE.0 {
-            return Err(MoveError::NotFinalized);
-        }
-
+        check_move(cx)?;
         cx.put::<Pauses>(&0, &set);
         Ok(())
     }

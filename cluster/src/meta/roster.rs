@@ -271,6 +271,11 @@ impl Roster {
         Release(self.cluster.release).max(Release::OLDEST)
     }
 
+    /// Whether the stored release is one that this program cannot write. No shard may run until it is raised.
+    pub fn is_below_floor(&self) -> bool {
+        self.cluster.incarnation > 0 && self.cluster.release < Release::OLDEST.0
+    }
+
     /// Whether a shard is one of the cluster's.
     pub fn has(&self, shard: ShardId) -> bool {
         shard == META || self.assignment(shard).is_some()

@@ -6,7 +6,6 @@ use super::api::{Assignment, Member, SHARDS_MAX};
 use super::backups::Backups;
 use super::entity::{Assignments, Meta, all, is_node};
 use super::homes::home;
-use super::moves::is_finalized;
 use super::refusals::MetaError;
 use crate::slots::{Directory, ShardId};
 
@@ -73,6 +72,7 @@ refusals! {
     /// Why a shard is not split.
     pub SplitError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
+        // Unused. It keeps its place, because replies are stored.
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
         Shard => 404 "shard_unknown" "There is no such shard; `roost shards list` shows them.",
         Running => 409 "split_running" "Another shard is being split, or was a moment ago. Try again when that has ended.",
@@ -87,9 +87,6 @@ impl Handle<BeginSplit> for Meta {
         let BeginSplit { parent, child } = begin;
         if !is_node(cx) {
             return Err(SplitError::Forbidden);
-        }
-        if !is_finalized(&self.cluster) {
-            return Err(SplitError::NotFinalized);
         }
         let assignment = home(parent, cx)
             .and_then(|it| cx.get::<Assignments>(&it.group))

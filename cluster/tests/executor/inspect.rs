@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::executor::{FaultCause, HandlerFault};
+use cluster::executor::{FaultCause, HandlerFault, Knobs};
 use cluster::inspect::{EntityContents, ReadEntity};
 use cluster::operator::{ListDeadLetters, ListQuarantined, QuarantineEntity, ReportFault};
 use cluster::request::{Failure, Request, Verb};
@@ -94,7 +94,9 @@ impl Lamp {
 
 /// A world in which lamp 1 is quarantined.
 fn broken() -> World {
-    let (mut world, mut registry) = (World::new(1), Registry::default());
+    // One message fills the room for those that wait.
+    let knobs = Knobs { outbox_bytes_soft: 100, ..Knobs::default() };
+    let (mut world, mut registry) = (World::with(1, knobs), Registry::default());
     registry.add::<Lamp>();
     (world.registry, world.release) = (Arc::new(registry), Release::NEWEST.with_application(1));
     world.crash(0);
@@ -164,12 +166,10 @@ fn a_quarantined_entity_of_a_retired_kind_is_not_listed() {
 #[test]
 fn the_dead_letters_of_a_shard_show_no_secret() {
     let mut world = broken();
-    // It has no mailboxes, so the message cannot wait.
-    world.release = Release(3).with_application(1);
-    world.crash(0);
-    world.settle();
-    assert_eq!(world.call(&2, &Pair { code: Code(1234) }), Ok(Ok(())));
-    world.pass(Duration::from_secs(1));
+    for _ in 0..2 {
+        assert_eq!(world.call(&2, &Pair { code: Code(1234) }), Ok(Ok(())));
+        world.pass(Duration::from_secs(1));
+    }
     let Ok(page) = world.ask(&ShardId(0), &ListDeadLetters { after: None }).unwrap();
     assert_eq!(page.letters[0].body, r#"{"code":"(hidden)"}"#);
 }

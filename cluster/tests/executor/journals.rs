@@ -32,11 +32,6 @@ fn a_large_command_takes_small_records_and_lets_others_pass() {
     let memory = &mut world.shards[0].memory;
     assert!(memory.rows().count() > 70_000);
     assert!(memory.take_history().iter().all(|it| it.bytes() < EFFECTS_BYTES_MAX));
-
-    world.release = entity::Release(3);
-    world.crash(0);
-    world.settle();
-    assert_eq!(world.call(&shelf, &Refill(0)), Err(Failure::Limit(Limit::EffectsBytes)));
 }
 
 #[test]

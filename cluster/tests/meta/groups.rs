@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cluster::meta::NodeRecord;
-use cluster::meta::api::{Finalize, Found, Join, PinShard, SHARDS_MAX};
+use cluster::meta::api::{Found, Join, PinShard, SHARDS_MAX};
 use cluster::meta::homes::{Migrate, MigrateError, MigrationStep};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
@@ -42,15 +41,9 @@ fn regroup(meta: &mut Alone, setting: u64) -> Vec<usize> {
 }
 
 #[test]
-fn groups_follow_the_release_the_setting_pins_and_nodes() {
-    let (mut meta, upgraded) =
-        (Alone::new(), |name| Join { node: NodeRecord { release: 4, ..node(name) } });
+fn groups_follow_the_setting_pins_and_nodes() {
+    let mut meta = Alone::dedicated();
     meta.call(&Found { shards: 7, ..found(&["a", "b", "c"]) }).unwrap();
-    for name in ["a", "b", "c"] {
-        meta.call(&upgraded(name)).unwrap();
-    }
-    assert_eq!(regroup(&mut meta, 0), [1; 7]);
-    meta.call(&Finalize { release: 4 }).unwrap();
     assert_eq!(regroup(&mut meta, 5), [1, 1, 1, 2, 2]);
     assert_eq!(regroup(&mut meta, 2), [3, 4]);
     assert_eq!(regroup(&mut meta, 100), [1; 7]);
@@ -64,7 +57,7 @@ fn groups_follow_the_release_the_setting_pins_and_nodes() {
         meta.call(&PinShard { shard: 2, node }).unwrap();
         assert_eq!(regroup(&mut meta, 0), expected);
     }
-    meta.call(&upgraded("d")).unwrap();
+    meta.call(&Join { node: node("d") }).unwrap();
     assert_eq!(regroup(&mut meta, 0), [1, 2, 2, 2]);
 }
 
@@ -73,10 +66,7 @@ fn a_new_cluster_needs_no_migration() {
     for (count, shards, groups) in
         [(1, 1, 1), (1, 8, 1), (3, SHARDS_MAX, 1), (4, 9, 4), (5, 8, 8), (5, 64, 8)]
     {
-        let nodes = ["a", "b", "c", "d", "e"][..count]
-            .iter()
-            .map(|it| NodeRecord { release: 4, ..node(it) })
-            .collect();
+        let nodes = ["a", "b", "c", "d", "e"][..count].iter().map(|it| node(it)).collect();
         let mut meta = Alone::new();
         meta.call(&Found { shards, nodes, ..found(&[]) }).unwrap();
         assert_eq!(meta.roster().assignments.len(), groups + 1);

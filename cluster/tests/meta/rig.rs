@@ -5,6 +5,7 @@ use std::sync::Arc;
 use cluster::executor::{Executor, Input, Knobs, Output, Setup};
 use cluster::memory::MemoryShard;
 use cluster::meta::api::{Describe, Description, Found};
+use cluster::meta::homes::GroupCount;
 use cluster::meta::{Meta, MetaKey, Metas, NodeRecord, Roster};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
 use cluster::slots::{Directory, META};
@@ -21,7 +22,17 @@ pub(crate) struct Alone {
 
 impl Alone {
     pub(crate) fn new() -> Self {
+        Self::with(Registry::default())
+    }
+
+    /// One that founds a group for each shard.
+    pub(crate) fn dedicated() -> Self {
         let mut registry = Registry::default();
+        GroupCount::dedicate(&mut registry.settings);
+        Self::with(registry)
+    }
+
+    fn with(mut registry: Registry) -> Self {
         registry.add::<Meta>();
         let executor = Executor::new(Setup {
             shard: META,
@@ -37,7 +48,7 @@ impl Alone {
 
     /// One that is founded by three nodes.
     pub(crate) fn founded() -> Self {
-        let mut meta = Self::new();
+        let mut meta = Self::dedicated();
         assert_eq!(meta.call(&found(&["a", "b", "c"])), Ok(()));
         meta
     }

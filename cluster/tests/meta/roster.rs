@@ -44,10 +44,7 @@ fn a_cluster_is_founded_once() {
 fn nodes_are_drained_one_at_a_time_and_never_the_last() {
     let drain =
         |node, is_complete| SetDrain { node: NodeId(node), drain: Some(Drain { is_complete }) };
-    assert_eq!(Alone::founded().call(&drain(1, false)), Err(MoveError::NotFinalized));
-    let mut meta = Alone::new();
-    let nodes = ["a", "b", "c"].map(|it| NodeRecord { release: 3, ..node(it) }).into();
-    meta.call(&Found { nodes, ..found(&[]) }).unwrap();
+    let mut meta = Alone::founded();
     assert_eq!(meta.call(&PinShard { shard: 1, node: Some(NodeId(1)) }), Ok(()));
     assert_eq!(meta.call(&drain(1, true)), Err(MoveError::NotEmpty));
     assert_eq!(meta.call(&drain(1, false)), Ok(()));
@@ -232,25 +229,41 @@ fn the_version_of_a_cluster_rises_when_every_node_can_read_it() {
     let mut meta = Alone::new();
     assert_eq!(meta.call(&Finalize { release: 1 }), Err(FinalizeError::NotFounded));
     assert_eq!(meta.roster().release(), Release::OLDEST, "nobody has said anything yet");
-    let nodes = vec![at("a", 3), at("b", 2), at("c", 2)];
+    let (old, new) = (Release::OLDEST.0, Release::NEWEST.0);
+    let nodes = vec![at("a", new), at("b", old), at("c", old)];
     let found = Found { nodes, ..found(&[]) };
     assert_eq!(meta.call(&found), Ok(()));
-    assert_eq!(meta.roster().release(), Release(2), "what all of them can read");
-    assert_eq!(meta.call(&Join { node: at("d", 1) }), Err(JoinError::TooOld));
-    assert_eq!(meta.call(&Finalize { release: 1 }), Err(FinalizeError::Lower));
-    assert_eq!(meta.call(&Finalize { release: 3 }), Err(FinalizeError::Behind));
-    for name in ["b", "c"] {
-        meta.call(&Join { node: at(name, 3) }).unwrap();
-        assert_eq!(meta.roster().release(), Release(2), "a restart raises nothing");
+    assert_eq!(meta.roster().cluster.release, old, "what all of them can read");
+    assert_eq!(meta.call(&Join { node: at("d", old - 1) }), Err(JoinError::TooOld));
+    assert_eq!(meta.call(&Finalize { release: old - 1 }), Err(FinalizeError::Lower));
+    assert_eq!(meta.call(&Finalize { release: new }), Err(FinalizeError::Behind));
+    for (name, release) in [("b", new), ("b", old), ("b", new), ("c", new)] {
+        meta.call(&Join { node: at(name, release) }).unwrap();
+        assert_eq!(meta.roster().release(), Release::OLDEST, "a restart raises nothing");
     }
-    assert_eq!(meta.call(&Finalize { release: 3 }), Ok(()));
-    assert_eq!(meta.call(&Finalize { release: 3 }), Ok(()), "a repeat has no effect");
-    assert_eq!(meta.roster().release(), Release(3));
-    assert_eq!(meta.call(&Join { node: at("b", 2) }), Err(JoinError::TooOld), "it is too late");
+    assert_eq!(meta.call(&Finalize { release: new }), Ok(()));
+    assert_eq!(meta.call(&Finalize { release: new }), Ok(()), "a repeat has no effect");
+    assert_eq!(meta.roster().release(), Release::NEWEST);
+    assert_eq!(meta.call(&Join { node: at("b", old) }), Err(JoinError::TooOld), "it is too late");
     assert_eq!(meta.call(&found), Ok(()), "a repeat of the founding changes nothing");
-    assert_eq!(meta.roster().release(), Release(3));
+    assert_eq!(meta.roster().release(), Release::NEWEST);
     meta.caller = Caller::Anyone;
-    assert_eq!(meta.call(&Finalize { release: 3 }), Err(FinalizeError::Forbidden));
+    assert_eq!(meta.call(&Finalize { release: new }), Err(FinalizeError::Forbidden));
+}
+
+#[test]
+fn an_old_cluster_is_below_the_floor_until_its_release_is_stored() {
+    assert!(!Alone::new().roster().is_below_floor(), "there is no cluster yet");
+    let (mut meta, raise) = (Alone::founded(), Finalize { release: Release::OLDEST.0 });
+    for name in ["a", "b", "c"] {
+        assert_eq!(meta.call(&raise), Err(FinalizeError::Behind));
+        meta.call(&Join { node: NodeRecord { release: Release::NEWEST.0, ..node(name) } }).unwrap();
+        assert!(meta.roster().is_below_floor());
+    }
+    assert_eq!(meta.call(&raise), Ok(()));
+    assert!(!meta.roster().is_below_floor());
+    assert_eq!(meta.describe().cluster.release, Release::OLDEST.0);
+    assert_eq!(meta.call(&Join { node: node("a") }), Err(JoinError::TooOld));
 }
 
 #[test]
@@ -300,7 +313,6 @@ fn a_node_goes_on_with_the_folder_that_it_had() {
 #[test]
 fn one_node_at_a_time_makes_a_backup() {
     let (mut meta, [a, b]) = (Alone::new(), [1, 2].map(NodeId));
-    assert_eq!(meta.call(&LeaseBackup { node: a }), Err(BackupError::NotFinalized));
     let nodes = vec![NodeRecord { release: Release::NEWEST.0, ..node("a") }];
     meta.call(&Found { nodes, ..found(&["a"]) }).unwrap();
     let cluster = meta.call(&LeaseBackup { node: a }).unwrap();
@@ -314,9 +326,8 @@ fn one_node_at_a_time_makes_a_backup() {
 }
 
 #[test]
-fn one_shard_at_a_time_is_split_and_none_in_an_upgrade_or_a_backup() {
+fn one_shard_at_a_time_is_split_and_none_in_a_backup() {
     let split = |parent, child| BeginSplit { parent: ShardId(parent), child: ShardId(child) };
-    assert_eq!(Alone::founded().call(&split(0, 4)), Err(SplitError::NotFinalized));
     let (mut meta, node_id) = (Alone::new(), NodeId(1));
     let nodes = vec![NodeRecord { release: Release::NEWEST.0, ..node("a") }];
     meta.call(&Found { nodes, ..found(&["a"]) }).unwrap();

@@ -28,7 +28,7 @@ pub struct Salvaged {
     pub is_damaged: bool,
 }
 
-/// Reads the file without a secret. A folder of release 3 has none.
+/// Reads the file without a secret. An older folder has none.
 pub fn salvage(folder: &Path) -> Salvaged {
     let bytes = match fs::read(folder.join(FILE)) {
         Err(error) => {

@@ -152,6 +152,9 @@ fn explain(not_ready: &NotReady, full_disk: Option<u64>) -> String {
         // It may have been in one before: a full disk keeps it from reading which.
         NotReady::NoCluster if full_disk.is_some() => "No shard is ready.".to_owned(),
         NotReady::NoCluster => "This node is not part of a cluster yet.".to_owned(),
+        NotReady::BelowFloor => {
+            "The upgrade needs all nodes to start with this program.".to_owned()
+        }
         NotReady::DiskStalled => {
             "The disk of this node is stalled: it completes no writes.".to_owned()
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cluster::meta::api::MoveError;
-use cluster::meta::pause::{SINCE, SetPause};
+use cluster::meta::pause::SetPause;
 use entity::Method::{Get, Put};
 use entity::{Permission, Problem, Refusal};
 use gateway::action::{Action, Nothing, change_meta};
@@ -26,9 +26,6 @@ pub(crate) fn add(node: &mut Mount<'_>) {
 }
 
 async fn set(client: Arc<Client>, _: String, set: SetPause) -> Result<SetPause, Problem> {
-    if client.router().roster().release() < SINCE {
-        return Err(MoveError::NotFinalized.problem());
-    }
     change_meta(&client, &set, |it| it.is_paused == set.is_paused).await?;
     Ok(set)
 }

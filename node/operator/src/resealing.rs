@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cluster::credentials::{FindLocked, LockedCredential, Reseal, read_cursor};
 use cluster::request::Failure;
 use cluster::slots::ShardId;
-use entity::sealing::SEALED_SINCE;
+use entity::Release;
 use futures::future::{BoxFuture, join};
 use gateway::part::Mount;
 use runtime::calls::{ask, call};
@@ -23,7 +23,7 @@ const LOGGED_MAX: usize = 100;
 /// The service of each node that answers with the content of a sealed probe, or with nothing if it lacks the key.
 const PROBE: &str = "sealing probe";
 
-/// Moves the credentials of earlier releases into rows, before a shard is resealed. An earlier part may provide it.
+/// Moves credentials that older data has elsewhere into rows, before a shard is resealed. An earlier part may provide it.
 #[derive(Clone, Copy, Debug)]
 pub struct CredentialMigration(pub fn(&Client) -> BoxFuture<'_, Result<(), Failure>>);
 
@@ -37,7 +37,7 @@ async fn keep_sealed(client: Client, migration: Option<CredentialMigration>) {
     let sealer = &client.node().registry().settings.sealer;
     let open = |probe: Bytes| ready(sealer.open(PROBE.as_bytes(), &probe).unwrap_or_default());
     // For each activation: the leader in between may have had another key.
-    let resealing = on_activation(&client, "resealing", SEALED_SINCE, |shard| {
+    let resealing = on_activation(&client, "resealing", Release::OLDEST, |shard| {
         reseal(&client, shard, migration)
     });
     join(client.node().rpc().serve(PROBE, open), resealing).await;

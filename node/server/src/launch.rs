@@ -144,6 +144,7 @@ impl Serving {
         let (services, limits) = (program.services, gateway::limits(config)?);
         let (client, handle) = (running.client(), running.handle());
         world::follow(running.node().clock());
+        handle.block_on(wait_for_floor(&client, begin.waits));
         // Parts read the time as they open.
         handle.block_on(client.time_confirmed());
         let restoring = founding.as_ref().and_then(|it| it.restore.as_ref());
@@ -319,6 +320,16 @@ fn join_cluster(
     running.context().spawn(async { die(&announce(router, announcement).await) });
     drop(entered);
     Ok(Joined { running, number, founding, is_founded_safe, lock })
+}
+
+/// Waits while the release of the cluster is too old. Parts may write what no older program reads.
+async fn wait_for_floor(client: &Client, waits: &dyn Fn(&str)) {
+    if client.router().roster().is_below_floor() {
+        waits(
+            "the upgrade needs all nodes to start with this program; the log names those that have not",
+        );
+        client.router().rosters().wait_for(|it| !it.is_below_floor()).await.ok();
+    }
 }
 
 /// The keys of stored credentials. Those of the cluster secrets always open.

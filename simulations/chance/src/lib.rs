@@ -2,7 +2,4 @@
 
 mod stream;
 
-// Workloads of release 3 use this name.
-#[doc(hidden)]
-pub use stream::Rng as Chance;
 pub use stream::{Odds, Rng};

@@ -19,9 +19,6 @@ pub mod work;
 pub mod wrong;
 
 pub use call::{Call, Done};
-// Workloads of release 3 use this name.
-#[doc(hidden)]
-pub use chance::Rng as Chance;
 pub use chance::{Odds, Rng};
 pub use view::{Asked, View};
 pub use work::{Fate, Load, Make, PendingOperations, Workload};

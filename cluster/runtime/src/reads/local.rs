@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster::meta::backups::RestoreStage;
-use cluster::meta::homes;
 use cluster::request::{Answer, Request};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
@@ -53,9 +52,7 @@ impl CaughtUp {
         let known = known.filter(|it| it.0.id() == id);
         // The executor of one shard is as quick, because it has its entities in memory.
         let pays = known.is_some() || asked.len() > 1 || probe::buggify!(SingleShardReadLocally);
-        let is_open = parts.fdb.is_none()
-            && roster.release() >= homes::SINCE
-            && roster.restore != RestoreStage::Rows;
+        let is_open = parts.fdb.is_none() && roster.restore != RestoreStage::Rows;
         let is_stored = |Request { to, .. }: &Request| {
             let family = parts.registry.kind(to.kind).filter(|it| (it.is_key)(&to.key));
             family.is_some_and(|it| it.durability(&to.key) == Durability::Durable)

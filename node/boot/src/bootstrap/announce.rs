@@ -16,6 +16,7 @@ use runtime::meta::{self, MetaError};
 use runtime::router::Router;
 
 use super::locate::locate;
+use super::old_peers;
 use super::presence::{Answer, record};
 use super::reception::Reception;
 use super::returning::{ReturnError, join_through, refusal_by_peers};
@@ -54,9 +55,11 @@ pub async fn announce(router: Router, mut said: Announcement) -> String {
     let (catalog, reception, peers) =
         (said.catalog.clone(), said.reception.clone(), said.peers.clone());
     let finds_itself = said.me.address.is_empty() && !peers.is_empty();
+    let addresses = || [peer_addresses(&router, &reception, number), peers.clone()].concat();
     tokio::select! {
         biased;
         why = incompatible(&router, catalog.as_ref()) => why,
+        error = old_peers::watch(&router, &quic, addresses) => error.to_string(),
         why = register_program(&router, number, catalog.as_ref()) => why,
         refusal = keep_record(&router, &mut said) => refusal,
         Some(refusal) = check_start(&router, &quic, &reception, &stamp, number) => refused(&mut said, refusal).to_string(),

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::transport::NodeId;
-use entity::Problem;
 use entity::application::Catalog;
+use entity::{Problem, Release};
 use futures::future::join_all;
 use quic::endpoint::{Quic, Setup, system_socket};
 use quic::identity::{Authority, IdentityError, UNASSIGNED};
@@ -19,6 +19,7 @@ use tokio::runtime::Builder;
 use tokio::time::timeout;
 
 use super::decide::{Decision, Said, decide};
+use super::old_peers;
 use super::presence::{Answer, Presence, Question, decode, disk_id, encode};
 use super::returning::{ReturnError, come_back};
 use crate::assembly::{Founding, Stamp, StampError, renew_certificates};
@@ -38,9 +39,6 @@ const FAREWELL_MAX: Duration = Duration::from_millis(50);
 
 /// Interval at which an unchanged reason for waiting is reported again.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The first release that founds clusters with safe defaults.
-const SAFE_SINCE: u16 = 5;
 
 /// Inputs of peer discovery.
 pub struct Meeting<'a> {
@@ -248,12 +246,15 @@ async fn ask_until_clear(
     let (mut reported, mut at) = (String::new(), context.now());
     loop {
         let said = join_all(me.peers.iter().map(|peer| who(quic, peer))).await;
+        old_peers::check(said.iter().flat_map(|it| &it.1), Release::OLDEST)?;
         let why = match decide(me, &said) {
             Decision::Begin { number, founding } => {
                 // Random, and no other founding has it.
                 let foundationdb =
                     me.foundationdb.as_ref().map(|_| founding.founders[0].disk.clone());
-                let is_founded_safe = founding.founders.iter().all(|it| it.release >= SAFE_SINCE);
+                // A founder of the previous release knows no safe defaults.
+                let is_founded_safe =
+                    founding.founders.iter().all(|it| Release(it.release).is_finalized());
                 return Ok((
                     number,
                     Some(founding),
@@ -317,7 +318,7 @@ async fn check_program(
     match asked.and_then(|(_, answer)| decode::<Answer>(&answer)) {
         Ok(Answer::Program(verdict)) => verdict.map(Ok).map_err(MeetingError::Program),
         Ok(_) if catalog.is_none() => Ok(Ok(())),
-        Ok(_) => Ok(Err("it is still starting, or runs release 3 of roost".to_owned())),
+        Ok(_) => Ok(Err("it is still starting".to_owned())),
         Err(why) => Ok(Err(why)),
     }
 }

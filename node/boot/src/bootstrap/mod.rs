@@ -4,6 +4,7 @@
 //! - `decide`: the decision to found, join or wait, as a pure function
 //! - `meeting`: peer discovery, until the node can found or join
 //! - `returning`: restart check: may the node go on with its data folder?
+//! - `old_peers`: check for running nodes that are too old for a rolling upgrade
 //! - `reception`: answers of a running node to peer discovery
 //! - `locate`: search for nodes that have moved to other addresses
 //! - `announce`: registration of the node and its address in the meta group
@@ -12,6 +13,7 @@ mod announce;
 mod decide;
 mod locate;
 mod meeting;
+mod old_peers;
 mod presence;
 mod reception;
 mod returning;

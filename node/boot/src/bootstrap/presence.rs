@@ -19,7 +19,7 @@ pub(super) enum Question {
     Return(Starts),
     /// Asks as `Return` does, and has the cluster record the start.
     Resume(Starts),
-    /// Can a program with this catalog serve the data of the cluster? Release 3 does not know the question.
+    /// Can a program with this catalog serve the data of the cluster?
     Program(Option<Catalog>),
 }
 

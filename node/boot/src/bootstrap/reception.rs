@@ -18,9 +18,6 @@ use super::presence::{Answer, Presence, Question, Stage, decode, disk_id, encode
 use super::returning::ReturnError;
 use crate::assembly::Founding;
 
-/// The first release whose nodes name their disks in the handshake.
-const DISKS_SINCE: Release = Release(5);
-
 /// Answers questions to a node's address. Clones share their state.
 #[derive(Clone)]
 pub struct Reception(Arc<Inner>);
@@ -106,7 +103,8 @@ impl Reception {
         let reception = self.clone();
         Arc::new(move |node, disk| match disk {
             Some(disk) => reception.disk(node).is_none_or(|known| known == disk),
-            None => reception.0.release() < DISKS_SINCE,
+            // Nodes of the previous release name no disk in the handshake.
+            None => !reception.0.release().is_finalized(),
         })
     }
 

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use cluster::meta::Starts;
 use cluster::meta::api::ResumeError;
-use entity::Refusal;
+use entity::{Refusal, Release};
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use quic::endpoint::Quic;
 use serde::{Deserialize, Serialize};
 
+use super::old_peers;
 use super::presence::{Answer, Presence, Question, decode, encode};
 use crate::assembly::{Founder, Stamp};
 
@@ -37,6 +38,17 @@ pub enum ReturnError {
          start this one with another name and an empty folder."
     )]
     Doubled(String),
+    /// A node of an older program runs, in a cluster that is too old for a rolling upgrade.
+    #[error(
+        "upgrade_needs_stop: the node {name} runs release {release} of roost, and this cluster is too old for a \
+         rolling upgrade. Stop all nodes, then start all with this program. See docs/upgrade.md."
+    )]
+    OldPeer {
+        /// The name of that node.
+        name: String,
+        /// The release of its program.
+        release: u16,
+    },
 }
 
 /// Asks all known nodes whether this folder is outdated, and then reports the start to the cluster. Without
@@ -72,6 +84,10 @@ pub(super) async fn come_back(
             }
         }
         places = there;
+        if is_check {
+            // Before the log and the rows are opened.
+            old_peers::check(&old_peers::running(quic, &places).await, Release::OLDEST)?;
+        }
     }
     Ok(())
 }

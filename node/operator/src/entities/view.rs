@@ -12,7 +12,7 @@ use entity::registry::{Family, Registry};
 use entity::{Address, Data, Id, Operating, Problem, ProblemClass, Release, Stop, Time};
 use gateway::action::Invocation;
 use gateway::admission::Pass;
-use gateway::problem::{INTERNAL, INVALID_INPUT, NOT_READY};
+use gateway::problem::{INTERNAL, INVALID_INPUT};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -115,10 +115,7 @@ pub(super) async fn view(
     let body = ReadEntity { table: viewer.page_start(&wanted)? }.encoded(Release::NEWEST);
     let request = Request { to: entity.clone(), tag: ReadEntity::TAG, body };
 
-    let outcome = pass.run(|cx| cx.if_supported(|cx| cx.ask_one(request.clone()).cloned())).await?;
-    let outcome = outcome.ok_or_else(|| {
-        NOT_READY.because("A node of the previous release leads this shard. Finish the upgrade.")
-    })?;
+    let outcome = pass.run(|cx| cx.ask_one(request.clone()).cloned()).await?;
     let contents = EntityContents::decode(outcome.bytes())
         .map_err(|error| INTERNAL.because(format!("The entity cannot be read: {error}.")))?;
     let (letters, has_all_dead_letters) = match wanted.table {
