@@ -15,6 +15,7 @@ use crate::world::sabotage::Sabotage;
 /// What a seed is narrowed to. What is not named is as the seed says.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields, default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options of a file")]
 pub struct Scenario {
     /// What it is about, in a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -49,6 +50,9 @@ pub struct Scenario {
     /// Whether clients of nodes also read with session and eventual consistency.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub replica_reads: bool,
+    /// Whether the cluster of nodes begins at the previous release, and is upgraded and finalized under load.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub upgrade: bool,
     /// Whether the privacy workload follows its fixed script instead of making random changes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub privacy_script: bool,

@@ -180,7 +180,7 @@ impl World {
             zone: plan.zone(node),
             weight: 100,
             address: String::new(),
-            release: entity::Release::NEWEST.0,
+            release: super::upgrade::first_release(plan, node).0,
         };
         let found = Found {
             name: "world".to_owned(),

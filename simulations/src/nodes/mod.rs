@@ -19,6 +19,7 @@
 //! - [`privacy`]: clients that try to see what is not for them
 //! - [`mishap`]: what goes wrong while the seed says so
 //! - `moves`: an operator who drains, weighs and removes nodes meanwhile
+//! - `upgrade`: an operator who upgrades the nodes and finalizes meanwhile
 //! - `stillness`: a node that stands still, and goes on
 //! - `clocks`: a clock that jumps, and the checks of the time
 //! - `power`: power that fails, and what disks hold when it is back
@@ -63,4 +64,5 @@ pub mod sockets;
 mod stays;
 mod stillness;
 mod survivors;
+mod upgrade;
 pub mod watch;

@@ -158,7 +158,7 @@ impl World {
         self.moves.is_thin.get()
     }
 
-    fn roster(&self) -> Roster {
+    pub(super) fn roster(&self) -> Roster {
         self.witness.with(|it| it.placement.roster.clone())
     }
 

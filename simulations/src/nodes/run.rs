@@ -198,6 +198,8 @@ async fn live(world: &Rc<World>) {
         world.privacy.clone().map(|it| tokio::task::spawn_local(it.run(Rc::clone(world))));
     let operations = world.parts.plan.has_operations().then(|| Rc::clone(world));
     let operations = operations.map(|it| tokio::task::spawn_local(super::operations::run(it)));
+    let upgrade = world.parts.plan.scenario.upgrade.then(|| Rc::clone(world));
+    let upgrade = upgrade.map(|it| tokio::task::spawn_local(super::upgrade::run(it)));
     tokio::time::sleep(world.parts.plan.duration).await;
     world.calm_down().await;
     if let Some(privacy) = privacy
@@ -205,6 +207,7 @@ async fn live(world: &Rc<World>) {
     {
         world.blame(Oracle::Panic.finds("the privacy workload panicked"));
     }
+    working.extend(upgrade);
     end_clients(world, working, operations).await;
     if let Some(sockets) = sockets.as_ref().filter(|_| !world.is_wrong()) {
         sockets.judge(world).await;

@@ -17,3 +17,4 @@ mod replicas;
 mod rig;
 mod services;
 mod sockets;
+mod upgrades;

@@ -80,6 +80,15 @@ pub(super) fn assert_passes(nodes: u32, script: impl AsyncFn(Cluster)) {
 }
 
 pub(super) fn run<'a>(nodes: u32, script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>) {
+    run_at(Release::NEWEST, nodes, script);
+}
+
+/// Runs `script` on a cluster whose nodes have announced `release`. Below the floor it begins right after the founding.
+pub(super) fn run_at<'a>(
+    release: Release,
+    nodes: u32,
+    script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>,
+) {
     let points = BTreeMap::from([(Point::PlacementSkipped, 1)]);
     let _in_force = Setting { points, ..Setting::default() }.enforce();
     probe::setting::stir(true);
@@ -88,7 +97,10 @@ pub(super) fn run<'a>(nodes: u32, script: &dyn Fn(Cluster) -> LocalBoxFuture<'a,
     let runtime = builder.build().unwrap();
     LocalSet::new().block_on(&runtime, async {
         let mut cluster = Cluster::new(nodes);
-        cluster.found().await;
+        cluster.found(release).await;
+        if release >= Release::OLDEST {
+            cluster.settle().await;
+        }
         let failures = Arc::clone(&cluster.failures);
         script(cluster).await;
         failures.with(|it| assert!(it.is_empty(), "{it:?}"));
@@ -119,8 +131,8 @@ impl Cluster {
         Self { replicas, spares, world, machines, links, failures: Arc::default() }
     }
 
-    /// Starts all nodes, and waits until both groups have their preferred leaders.
-    async fn found(&mut self) {
+    /// Starts all nodes, and founds the cluster.
+    async fn found(&mut self, release: Release) {
         for node in self.nodes() {
             self.start(node).await;
         }
@@ -130,11 +142,15 @@ impl Cluster {
             zone: String::new(),
             weight: 100,
             address: String::new(),
-            release: Release::NEWEST.0,
+            release: release.0,
         };
         let nodes = self.nodes().into_iter().map(record).collect();
         let found = Found { name: "scripted".to_owned(), shards: 1, copies: 3, nodes };
         meta::once(self.router(NodeId(1)), "found", &found).await.unwrap();
+    }
+
+    /// Waits until both groups have their preferred leaders, and writes once.
+    async fn settle(&mut self) {
         let is_led = |shard| self.assigned(shard).first().is_some_and(|it| self.leads(*it, shard));
         until("the preferred members lead", &|| is_led(SHARD) && is_led(META)).await;
         sleep(2 * SECOND).await;
