@@ -53,7 +53,7 @@ async fn a_rule_by_account_or_token_refuses_a_request_of_each_protocol() {
         let trusted_proxies = vec!["127.0.0.1".parse().unwrap()];
         let rig = Rig::start(&Config { trusted_proxies, ..config }).await;
         let plain = [
-            ("route", ask("GET /v1/me")),
+            ("route", ask("GET /v2/me")),
             ("upload", ask("POST /files/upload").bytes("a file")),
             ("tus", ask("POST /files/tus").header("Upload-Length: 1")),
             ("download", ask("GET /media/a/b/original")),
@@ -73,7 +73,7 @@ async fn a_rule_by_account_or_token_refuses_a_request_of_each_protocol() {
 
         let mut socket = Socket::connected(&rig, &rig.register("by_socket").await.token).await;
         check("rpc", "too_many_requests", async || {
-            socket.rpc(2, "Me", json!({})).await.to_string()
+            socket.rpc(2, "ReadOwnAccount", json!({})).await.to_string()
         })
         .await;
 
@@ -87,7 +87,7 @@ async fn a_rule_by_account_or_token_refuses_a_request_of_each_protocol() {
 
         let token = rig.register("by_key").await.token;
         let key =
-            rig.send(ask("POST /v1/me/access-keys").token(&token).json(r#"{"label":"a"}"#)).await;
+            rig.send(ask("POST /v2/me/access-keys").token(&token).json(r#"{"label":"a"}"#)).await;
         let (id, secret) = (key.field("access_key_id"), key.field("secret_access_key"));
         check("s3 with a key", "SlowDown", async || {
             curl_signed("s3", [&id, &secret], &[&url]).await

@@ -17,7 +17,7 @@ async fn browsers_get_the_app_at_every_address_without_a_route() {
         assert!(policy.starts_with("default-src 'self';"), "{policy}");
         assert!(!policy.contains("unsafe"), "{policy}");
     }
-    for path in ["/v1/nothing", "/assets/nothing.js"] {
+    for path in ["/v2/nothing", "/assets/nothing.js"] {
         let answer = rig.send(ask(&format!("GET {path}")).header("Accept: text/html")).await;
         assert_eq!((answer.status, &answer.json()["code"]), (404, &"not_found".into()), "{path}");
     }
@@ -46,7 +46,7 @@ async fn a_session_cookie_counts_for_pages_of_the_same_site() {
     assert!(cookie.contains("; HttpOnly; SameSite=Strict;"), "{cookie}");
     let (pair, _) = cookie.split_once(';').expect("it has attributes");
     for (site, status) in [("same-origin", 200), ("cross-site", 401)] {
-        let me = ask("GET /v1/me").header(format!("Cookie: {pair}"));
+        let me = ask("GET /v2/me").header(format!("Cookie: {pair}"));
         let answer = rig.send(me.header(format!("Sec-Fetch-Site: {site}"))).await;
         assert_eq!(answer.status, status, "{site}: {answer:?}");
     }

@@ -14,7 +14,7 @@ fn large() -> Vec<u8> {
 
 /// A request that counts, unless something is wrong with it.
 fn count() -> Ask {
-    ask("POST /v1/test/count")
+    ask("POST /v2/test/count")
 }
 
 const GOOD: &str = "{\"what\": \"a\"}";
@@ -57,8 +57,8 @@ fn bodies() -> Vec<Case> {
 
 fn heads() -> Vec<Case> {
     let empty = count().header("Content-Type: application/json");
-    let with_query = ask("POST /v1/test/count?what=a").json(GOOD);
-    let part = ask("PUT /v1/test/echo/1").json("{\"number\": 2}");
+    let with_query = ask("POST /v2/test/count?what=a").json(GOOD);
+    let part = ask("PUT /v2/test/echo/1").json("{\"number\": 2}");
     let keyed = |key: &str| count().key(key).json(GOOD);
     vec![
         ("no JSON at all", empty, 400, "malformed_json"),
@@ -72,7 +72,7 @@ fn heads() -> Vec<Case> {
 }
 
 fn queries() -> Vec<Case> {
-    let echo = |query: &str| ask(&format!("GET /v1/test/echo/1?{query}"));
+    let echo = |query: &str| ask(&format!("GET /v2/test/echo/1?{query}"));
     vec![
         ("unknown parameter", echo("role=admin"), 422, "unknown_field"),
         ("a path part as parameter", echo("number=2"), 422, "unknown_field"),
@@ -84,11 +84,11 @@ fn queries() -> Vec<Case> {
         ("too large a number", echo("offset=18446744073709551616"), 422, "invalid_input"),
         ("negative", echo("offset=-1"), 422, "invalid_input"),
         ("no boolean", echo("is_loud=1"), 422, "invalid_input"),
-        ("large page", ask("GET /v1/me/feed?limit=1000000000"), 422, "invalid_input"),
-        ("a body", ask("GET /v1/test/echo/1").json("{}"), 400, "body_unexpected"),
+        ("large page", ask("GET /v2/me/feed?limit=1000000000"), 422, "invalid_input"),
+        ("a body", ask("GET /v2/test/echo/1").json("{}"), 400, "body_unexpected"),
         (
             "a body for DELETE",
-            ask("DELETE /v1/me/posts/00000000000000000000000000").json("{}"),
+            ask("DELETE /v2/posts/00000000000000000000000000").json("{}"),
             400,
             "body_unexpected",
         ),
@@ -97,25 +97,25 @@ fn queries() -> Vec<Case> {
 
 fn paths() -> Vec<Case> {
     vec![
-        ("no such path", ask("GET /v1/nothing"), 404, "not_found"),
-        ("no number", ask("GET /v1/test/echo/one"), 404, "not_found"),
-        ("no UTF-8", ask("GET /v1/test/echo/%ff"), 404, "not_found"),
-        ("no id", ask("GET /v1/users/alice"), 404, "not_found"),
-        ("a slash in disguise", ask("GET /v1/users/a%2Fb"), 404, "not_found"),
-        ("a slash more", ask("GET //v1/operator/shards"), 404, "not_found"),
-        ("dots in disguise", ask("GET /v1/me/%2e%2e/operator/shards"), 404, "not_found"),
-        ("two slashes behind", ask("GET /v1/me//"), 404, "not_found"),
-        ("capital letters", ask("GET /V1/me"), 404, "not_found"),
-        ("injection", ask("GET /v1/handles/'%20OR%201=1--"), 404, "not_found"),
-        ("line ends", ask("GET /v1/handles/a%0d%0aSet-Cookie:%20b"), 404, "not_found"),
-        ("other method", ask("PATCH /v1/test/count"), 405, "method_not_allowed"),
+        ("no such path", ask("GET /v2/nothing"), 404, "not_found"),
+        ("no number", ask("GET /v2/test/echo/one"), 404, "not_found"),
+        ("no UTF-8", ask("GET /v2/test/echo/%ff"), 404, "not_found"),
+        ("no id", ask("GET /v2/users/alice"), 404, "not_found"),
+        ("a slash in disguise", ask("GET /v2/users/a%2Fb"), 404, "not_found"),
+        ("a slash more", ask("GET //v2/operator/shards"), 404, "not_found"),
+        ("dots in disguise", ask("GET /v2/me/%2e%2e/operator/shards"), 404, "not_found"),
+        ("two slashes behind", ask("GET /v2/me//"), 404, "not_found"),
+        ("capital letters", ask("GET /V2/me"), 404, "not_found"),
+        ("injection", ask("GET /v2/handles/'%20OR%201=1--"), 404, "not_found"),
+        ("line ends", ask("GET /v2/handles/a%0d%0aSet-Cookie:%20b"), 404, "not_found"),
+        ("other method", ask("PATCH /v2/test/count"), 405, "method_not_allowed"),
         (
             "method in a header",
-            ask("GET /v1/test/break").header("X-HTTP-Method-Override: POST"),
+            ask("GET /v2/test/break").header("X-HTTP-Method-Override: POST"),
             405,
             "method_not_allowed",
         ),
-        ("trace", ask("TRACE /v1/me"), 405, "method_not_allowed"),
+        ("trace", ask("TRACE /v2/me"), 405, "method_not_allowed"),
         (
             "a large header",
             ask("GET /livez").header(format!("Cookie: {}", "c".repeat(9_000))),
@@ -150,32 +150,32 @@ async fn bad_registrations_are_refused_and_create_no_account() {
         ("{\"handle\": \"bob\"}", "invalid_input"),
     ];
     for (body, code) in cases {
-        let answer = rig.send(ask("POST /v1/accounts").json(body)).await;
+        let answer = rig.send(ask("POST /v2/accounts").json(body)).await;
         assert_eq!((answer.status, &*answer.code()), (422, code), "{body}");
     }
     let alice = rig.register("alice").await;
-    let answer = rig.send(ask("GET /v1/handles/bob").token(&alice.token)).await;
+    let answer = rig.send(ask("GET /v2/handles/bob").token(&alice.token)).await;
     assert_eq!(answer.status, 404, "{answer:?}");
 }
 
 #[tokio::test]
 async fn answers_name_what_is_allowed() {
     let rig = rig().await;
-    let answer = rig.send(ask("GET /v1/test/echo/1?loud=1")).await;
+    let answer = rig.send(ask("GET /v2/test/echo/1?loud=1")).await;
     let detail = answer.field("detail");
     assert!(detail.contains("\"loud\""), "{detail}");
     assert!(detail.contains("is_loud, offset, text"), "{detail}");
-    let answer = rig.send(ask("DELETE /v1/test/count")).await;
+    let answer = rig.send(ask("DELETE /v2/test/count")).await;
     assert_eq!(answer.header("allow"), Some("POST,GET,HEAD"), "{answer:?}");
 }
 
 #[tokio::test]
 async fn good_input_keeps_its_types() {
     let rig = rig().await;
-    let answer = rig.send(ask("GET /v1/test/echo/7?is_loud=true&text=1&offset=3")).await;
+    let answer = rig.send(ask("GET /v2/test/echo/7?is_loud=true&text=1&offset=3")).await;
     let expected = serde_json::json!({ "number": 7, "is_loud": true, "text": "1", "offset": 3 });
     assert_eq!((answer.status, answer.json()), (200, expected));
-    let answer = rig.send(ask("PUT /v1/test/echo/7")).await;
+    let answer = rig.send(ask("PUT /v2/test/echo/7")).await;
     assert_eq!((answer.status, &answer.json()["number"]), (200, &7.into()), "{answer:?}");
     assert_eq!(answer.header("cache-control"), Some("no-store"));
     assert_eq!(answer.header("x-content-type-options"), Some("nosniff"));

@@ -105,7 +105,7 @@ async fn an_application_serves_its_routes_and_the_core_and_nothing_else() {
 
     let document = rig.send(ask("GET /openapi.json")).await.json();
     let paths = document["paths"].as_object().unwrap();
-    let has = ["/counters/{name}", "/metrics", "/v1/accounts", "/v1/me/feed"]
+    let has = ["/counters/{name}", "/metrics", "/v2/accounts", "/v2/me/feed"]
         .map(|it| paths.contains_key(it));
     assert_eq!(has, [true, true, false, false]);
     // A page of the core must not ask an entity of a plugin.
@@ -141,7 +141,7 @@ async fn a_dead_letter_or_the_log_says_that_a_service_is_missing() {
         Rig::of(&plain(), tally().service(Service::new("reports").route(report.anyone()))).await;
     assert!(rig.send(ask("POST /reports/a").json("{}")).await.status < 300);
     let is_listed = async || {
-        let inspect = ask("POST /v1/operator/entities/counter/inspect").json(r#"{"key":"a"}"#);
+        let inspect = ask("POST /v2/operator/entities/counter/inspect").json(r#"{"key":"a"}"#);
         let view = rig.send(inspect.token(&rig.operator)).await;
         testkit::matching(view.json(), |it| it["dead_letters"][0]["code"] == "service_missing")
     };
@@ -154,7 +154,7 @@ async fn a_dead_letter_or_the_log_says_that_a_service_is_missing() {
 async fn an_application_reseals_its_credentials() {
     let rig = Rig::of(&plain(), tally()).await;
     let is_done = async || {
-        let list = rig.send(ask("GET /v1/operator/credentials").token(&rig.operator)).await.json();
+        let list = rig.send(ask("GET /v2/operator/credentials").token(&rig.operator)).await.json();
         testkit::matching(list, |it| it["pending_shards"].as_array().is_some_and(Vec::is_empty))
     };
     testkit::until("all shards are resealed", is_done).await;
@@ -164,7 +164,7 @@ async fn an_application_reseals_its_credentials() {
 async fn a_plugin_brings_the_services_and_parts_that_it_needs() {
     let rig = Rig::of(&plain(), tally().with(s3::plugin()).with(roost::accounts())).await;
     let user = rig.register("alice").await;
-    let answer = rig.send(ask("GET /v1/me/buckets").token(&user.token)).await;
+    let answer = rig.send(ask("GET /v2/me/buckets").token(&user.token)).await;
     assert_eq!(answer.status, 200, "{answer:?}");
 }
 
@@ -174,9 +174,9 @@ async fn only_operators_create_accounts_where_registration_is_closed() {
     let rig = Rig::of(&closed, tally().with(roost::accounts())).await;
     let ann = |line: &str| ask(line).json(r#"{"handle":"ann","password":"correct horse battery"}"#);
     for (request, status) in [
-        (ann("POST /v1/accounts"), 404),
-        (ann("POST /v1/accounts").token(&rig.operator), 201),
-        (ann("POST /v1/sessions"), 201),
+        (ann("POST /v2/accounts"), 404),
+        (ann("POST /v2/accounts").token(&rig.operator), 201),
+        (ann("POST /v2/sessions"), 201),
     ] {
         let answer = rig.send(request).await;
         assert_eq!(answer.status, status, "{answer:?}");
@@ -186,7 +186,7 @@ async fn only_operators_create_accounts_where_registration_is_closed() {
 #[tokio::test]
 async fn the_document_has_the_release_and_the_names_of_the_application() {
     // A part has the first name too, and a service the second.
-    let names = [("Alive", "/a/{name}"), ("Finalize", "/b/{name}")];
+    let names = [("CheckLiveness", "/a/{name}"), ("FinalizeRelease", "/b/{name}")];
     let mut service = Service::new("other");
     for (name, path) in names {
         let mut route = route();
@@ -200,14 +200,14 @@ async fn the_document_has_the_release_and_the_names_of_the_application() {
     for (name, path) in names {
         assert_eq!(paths[path]["post"]["operationId"], name);
     }
-    assert_eq!(paths["/livez"]["get"]["operationId"], "Alive_get_livez");
-    let finalize = &paths["/v1/operator/release"]["put"];
-    assert_eq!(finalize["operationId"], "Finalize_put_v1_operator_release");
+    assert_eq!(paths["/livez"]["get"]["operationId"], "CheckLiveness_get_livez");
+    let finalize = &paths["/v2/operator/release"]["put"];
+    assert_eq!(finalize["operationId"], "FinalizeRelease_put_v2_operator_release");
 }
 
 #[test]
 fn a_path_that_is_taken_or_malformed_ends_the_start() {
-    for (at, path) in ["/v1/operator/keys", "/counters/{other}", "counters"].into_iter().enumerate()
+    for (at, path) in ["/v2/operator/keys", "/counters/{other}", "counters"].into_iter().enumerate()
     {
         let route = Route::command::<Add>(Method::Post, path, Of::Only("a"));
         let program = tally().service(Service::new("other").route(route)).program().unwrap();
@@ -284,7 +284,6 @@ fn an_application_has_the_verbs_of_its_routes_and_keeps_its_own_commands() {
         ("moderators list", false),
         ("queues", true),
         ("queues list", false),
-        ("jobs", true),
     ] {
         let parsed = program.clone().no_binary_name(true).try_get_matches_from(line.split(' '));
         assert_eq!(parsed.is_ok(), is_taken, "{line}");

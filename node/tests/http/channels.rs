@@ -22,13 +22,13 @@ pub(crate) struct Reader {
 
 pub(crate) async fn publish(rig: &Rig, author: &User, body: &str) -> String {
     let post = json!({ "body": body }).to_string();
-    let answer = rig.send(ask("POST /v1/me/feed").token(&author.token).json(post)).await;
+    let answer = rig.send(ask("POST /v2/posts").token(&author.token).json(post)).await;
     assert_eq!(answer.status, 201, "{answer:?}");
     answer.field("post")
 }
 
 pub(crate) async fn follow(rig: &Rig, reader: &User, author: &User) {
-    let path = format!("PUT /v1/me/following/{}", author.id);
+    let path = format!("PUT /v2/me/following/{}", author.id);
     let answer = rig.send(ask(&path).token(&reader.token).json("{}")).await;
     assert!(answer.status < 300, "{answer:?}");
 }
@@ -83,7 +83,7 @@ async fn a_feed_comes_live() {
     let (offset, shown) = bob.pushed().await;
     assert_eq!((offset, &shown["post"]["body"]), (1, &json!("one")), "{shown}");
     assert_eq!((&shown["post"]["handle"], &shown["post"]["post"]), (&json!("alice"), &json!(post)));
-    let delete = ask(&format!("DELETE /v1/me/posts/{post}")).token(&alice.token);
+    let delete = ask(&format!("DELETE /v2/posts/{post}")).token(&alice.token);
     assert!(rig.send(delete).await.status < 300);
     let (offset, shown) = bob.pushed().await;
     let withdrawn = json!({ "withdrawn": { "post": post, "author": alice.id } });
@@ -242,9 +242,9 @@ async fn an_authors_posts_are_pushed_to_subscribers() {
     let post = publish(&rig, &alice, "to all").await;
     let (offset, shown) = bob.pushed().await;
     assert_eq!((offset, &shown["post"]["body"]), (1, &json!("to all")), "{shown}");
-    let counts = ask(&format!("GET /v1/users/{}/counts", alice.id)).token(&bob.user.token);
+    let counts = ask(&format!("GET /v2/users/{}/counts", alice.id)).token(&bob.user.token);
     assert_eq!(rig.send(counts).await.text(), r#"{"followers":0,"following":0,"posts":1}"#);
-    let delete = ask(&format!("DELETE /v1/me/posts/{post}")).token(&alice.token);
+    let delete = ask(&format!("DELETE /v2/posts/{post}")).token(&alice.token);
     assert!(rig.send(delete).await.status < 300);
     assert_eq!(bob.pushed().await, (2, json!({ "withdrawn": { "post": post } })));
     let mut nobody = Socket::connected(&rig, "").await;
@@ -260,7 +260,7 @@ async fn follows_come_live_on_every_device() {
     bob.subscribe(None).await;
     follow(&rig, &bob.user, &alice).await;
     assert_eq!(bob.pushed().await, (1, json!({ "followed": { "user": alice.id } })));
-    let path = format!("DELETE /v1/me/following/{}", alice.id);
+    let path = format!("DELETE /v2/me/following/{}", alice.id);
     assert!(rig.send(ask(&path).token(&bob.user.token)).await.status < 300);
     assert_eq!(bob.pushed().await, (2, json!({ "unfollowed": { "user": alice.id } })));
 }
@@ -271,7 +271,7 @@ async fn a_revoked_token_closes_an_idle_connection() {
     let mut bob = Reader::new(&rig, "bob").await;
     bob.subscribe(None).await;
     let session = bob.user.token["roost_".len() + 26..][..26].to_owned();
-    let out = ask(&format!("DELETE /v1/me/sessions/{session}")).token(&bob.user.token);
+    let out = ask(&format!("DELETE /v2/me/sessions/{session}")).token(&bob.user.token);
     assert!(rig.send(out).await.status < 300);
     // Simulations check how soon.
     assert_eq!(bob.socket.ended().await, Some(3500));
@@ -315,8 +315,9 @@ async fn requests_beyond_those_served_at_once_are_refused_for_now() {
     let rig = rig().await;
     let mut bob = Reader::new(&rig, "bob").await;
     // All of one frame are heard before the first is served.
-    let mut lines: Vec<_> =
-        (1..=REQUESTS).map(|id| json!({ "id": id, "rpc": { "method": "Me" } })).collect();
+    let mut lines: Vec<_> = (1..=REQUESTS)
+        .map(|id| json!({ "id": id, "rpc": { "method": "ReadOwnAccount" } }))
+        .collect();
     let channel = json!({ "channel": bob.channel });
     lines.push(json!({ "id": REQUESTS + 1, "subscribe": channel }));
     lines.push(json!({ "id": REQUESTS + 2, "history": channel }));

@@ -41,7 +41,7 @@ pub(crate) fn age(file: &Path) {
 
 /// Runs a job of the node, and waits until something is so.
 pub(crate) async fn run(rig: &Rig, queue: &str, is_done: impl AsyncFn() -> bool) {
-    let line = format!("POST /v1/operator/queues/{queue}/jobs");
+    let line = format!("POST /v2/operator/queues/{queue}/jobs");
     let job = ask(&line).token(&rig.operator).json(json!({ "payload": "" }).to_string());
     let enqueued = rig.send(job).await;
     assert_eq!(enqueued.status, 201, "{enqueued:?}");
@@ -100,12 +100,12 @@ async fn unread_files_move_and_are_served(place: Option<PathBuf>) {
         rig.send(ask(&format!("GET {path}")).token(&rig.operator)).await.json()
     };
     run(&rig, "objects.check", async || {
-        read("/v1/operator/blob-store").await["last_check"]["blobs"] == json!(2)
+        read("/v2/operator/blob-store").await["last_check"]["blobs"] == json!(2)
     })
     .await;
-    let check = &read("/v1/operator/blob-store").await["last_check"];
+    let check = &read("/v2/operator/blob-store").await["last_check"];
     assert_eq!((&check["removed"], &check["damaged"]), (&json!(0), &json!(0)), "{check}");
-    let space = read("/v1/operator/blob-store/space").await;
+    let space = read("/v2/operator/blob-store/space").await;
     assert_eq!(space["file_bytes"], check["bytes"], "{space}");
     let is_cold = space["cold_bytes"].as_u64().is_some_and(|it| it > 0);
     assert!(is_cold && space["picture_bytes"] == 0, "{space}");

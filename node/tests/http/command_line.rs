@@ -83,7 +83,7 @@ async fn dev_says_what_it_is_stops_when_told_and_keeps_its_data() {
         let address = served(&said);
         assert_eq!(ask("GET /readyz").send(address).await.status, 200);
         for (origin, status) in [("http://localhost:5173", 204), ("http://other.example", 403)] {
-            let preflight = ask("OPTIONS /v1/me").header("Access-Control-Request-Method: GET");
+            let preflight = ask("OPTIONS /v2/me").header("Access-Control-Request-Method: GET");
             assert_eq!(
                 preflight.header(format!("Origin: {origin}")).send(address).await.status,
                 status
@@ -92,14 +92,15 @@ async fn dev_says_what_it_is_stops_when_told_and_keeps_its_data() {
         let token = said.lines().find_map(|it| it.trim().strip_prefix("operator token:"));
         let token = token.expect("it says the token").trim();
         assert_eq!(operate(&folder, &["token"]).trim(), token);
-        for command in ["status", "shards", "jobs", "consumers"] {
-            operate(&folder, &[command, "--to", &format!("http://{address}")]);
+        for command in ["status", "shards list", "queues list", "event-consumers list"] {
+            let line = format!("{command} --to http://{address}");
+            operate(&folder, &line.split(' ').collect::<Vec<_>>());
         }
-        let shards = ask("GET /v1/operator/shards").token(token).send(address).await.json();
-        assert_eq!(shards["shards"].as_array().map(Vec::len), Some(2 + 1));
+        let shards = ask("GET /v2/operator/shards").token(token).send(address).await.json();
+        assert_eq!(shards["items"].as_array().map(Vec::len), Some(2 + 1));
         assert!(said.contains("stays when this stops"), "{said}");
         tokens.push(token.to_owned());
-        let account = ask("POST /v1/accounts").json(r#"{"handle":"alice","password":"pass word"}"#);
+        let account = ask("POST /v2/accounts").json(r#"{"handle":"alice","password":"pass word"}"#);
         let status = account.send(address).await.status;
         assert_eq!(status, if name == "-INT" { 201 } else { 409 }, "she is there the second time");
 

@@ -1,4 +1,4 @@
-//! The grammar `roost NOUN VERB`: earlier spellings, verbs that call routes, help and completions.
+//! The grammar `roost NOUN VERB`: the requests that verbs send, help and completions.
 //!
 //! Covers: `client`, `roost`.
 
@@ -12,49 +12,49 @@ use tokio::task::JoinSet;
 
 use crate::access::login::Laptop;
 
-/// An earlier spelling, today's, and a part of the request that both send.
-const SPELLINGS: &str = r#"
-audit search -n 7 | audit-log search search -n 7 | audit-log?text=search&limit=7
-backup | backups status | GET /v1/operator/backups
-backup b --verify --keep-days 3 | backups create b --verify --keep-days 3 | "keep_days":3
-blobs | blobs status | GET /v1/operator/blob-store
-call a.b k Add -1 | entities call a.b k Add -1 | POST /v1/operator/entities/a.b/call
-consumers list | event-consumers list list | GET /v1/operator/consumers
-crawl | crawls list | GET /v1/operator/crawls
-crawl a b --depth 2 | crawls start a b --depth 2 | "seeds":["a","b"]
-crawl a --archive ann web | crawls start a --archive ann web | GET /v1/handles/ann
-crawl --set paused 1 | crawls pause 1 | crawls/1/state {"state":"paused"}
-credentials | credentials status | GET /v1/operator/credentials
-drain c --no-wait | nodes drain c --no-wait | PUT /v1/operator/nodes/c/drain
-explain 3 | shards explain 3 | GET /v1/operator/shards/3/placement
-files ls | files list | GET /v1/me/files
-files rm 1 | files delete 1 | DELETE /v1/me/files/1
-functions | functions list | GET /v1/operator/functions
-hot | shards hot | GET /v1/operator/hot
-inspect a.b k --table t --cursor -x | entities inspect a.b k --table t --cursor -x | "-x"
-jobs | queues list | GET /v1/operator/queues?
-jobs list | queues show list | GET /v1/operator/queues/list/jobs
-jobs q --retry all | queues retry q all | retry_dead
-jobs q --discard 1 | queues discard q 1 | DELETE /v1/operator/queues/q/jobs/1
-jobs q --pause | queues pause q | "is_paused":true
-jobs q --resume | queues resume q | "is_paused":false
-keys | keys list | GET /v1/operator/keys
-move 3 --auto | shards move 3 --auto | DELETE /v1/operator/shards/3/placement
-region | regions show | GET /v1/operator/region
-region eu | regions prefer eu | "eu"
-region --any | regions clear | null
-remove c | nodes remove c | DELETE /v1/operator/nodes/c
-restore b --store s --as t | backups restore b --store s --as t | POST /v1/operator/restores
-search | search status | GET /v1/operator/search
-shards | shards list | GET /v1/operator/shards
-split 3 | shards split 3 | /v1/operator/shards/3/split
-sql | reports list | GET /v1/operator/reports
-sql --report r | reports show r | GET /v1/operator/reports/r/results
-sql SELECT 1 | warehouse query SELECT 1 | SELECT 1
-stores | stores list | GET /v1/stores
-undrain c | nodes undrain c | DELETE /v1/operator/nodes/c/drain
-upstreams | upstreams list | GET /v1/operator/upstreams
-weight c 200 | nodes weigh c 200 | "weight":200
+/// A command, and a part of the request that it sends.
+const REQUESTS: &str = r#"
+audit-log search search -n 7 | audit-log?text=search&limit=7
+backups status | GET /v2/operator/backups
+backups create b --verify --keep-days 3 | "keep_days":3
+blobs status | GET /v2/operator/blob-store
+entities call a.b k Add -1 | POST /v2/operator/entities/a.b/call
+event-consumers list list | GET /v2/operator/consumers
+crawls list | GET /v2/operator/crawls
+crawls start a b --depth 2 | "seeds":["a","b"]
+crawls start a --archive ann web | GET /v2/handles/ann
+crawls pause 1 | crawls/1/state {"state":"paused"}
+credentials status | GET /v2/operator/credentials
+nodes drain c --no-wait | PUT /v2/operator/nodes/c/drain
+shards explain 3 | GET /v2/operator/shards/3/placement
+files list | GET /v2/me/files
+files delete 1 | DELETE /v2/me/files/1
+functions list | GET /v2/operator/functions
+shards hot | GET /v2/operator/hot
+entities inspect a.b k --table t --cursor -x | "-x"
+queues list | GET /v2/operator/queues?
+queues show list | GET /v2/operator/queues/list/jobs
+queues retry q all | retry_dead
+queues discard q 1 | DELETE /v2/operator/queues/q/jobs/1
+queues pause q | "is_paused":true
+queues resume q | "is_paused":false
+keys list | GET /v2/operator/keys
+shards move 3 --auto | DELETE /v2/operator/shards/3/placement
+regions show | GET /v2/operator/region
+regions prefer eu | "eu"
+regions clear | null
+nodes remove c | DELETE /v2/operator/nodes/c
+backups restore b --store s --as t | POST /v2/operator/restores
+search status | GET /v2/operator/search
+shards list | GET /v2/operator/shards
+shards split 3 | /v2/operator/shards/3/split
+reports list | GET /v2/operator/reports
+reports show r | GET /v2/operator/reports/r/results
+warehouse query SELECT 1 | SELECT 1
+stores list | GET /v2/stores
+nodes undrain c | DELETE /v2/operator/nodes/c/drain
+upstreams list | GET /v2/operator/upstreams
+nodes weigh c 200 | "weight":200
 "#;
 
 /// Lines of a shell, each with a part of its output. After `!`, the command has to fail.
@@ -100,7 +100,7 @@ roost access-keys create --label laptop --to $URL >made; roost access-keys list 
 ! roost access-keys list --to $URL --config token => token of an account
 roost files put password --to $URL; roost files list --to $URL --json => "name":"password"
 roost functions list => `roost functions deploy NAME FILE`
-echo "<$(roost crawl 2>/dev/null)>" => <crawl  state  seed  progress>
+echo "<$(roost crawls list 2>/dev/null)>" => <crawl  state  seed  progress>
 ! roost users suspend nobody => handle_unknown
 roost users suspend ann => Done.
 roost users export-drive ann ann.zip >saved; head -c 2 ann.zip => PK
@@ -113,7 +113,7 @@ tail -n 1 log => "feeds":2,
 "#;
 
 #[tokio::test]
-async fn earlier_spellings_do_what_their_verbs_do() {
+async fn verbs_send_their_requests() {
     let echo = |method: Method, uri: Uri, body: String| async move {
         let detail = format!("{method} {uri} {body}");
         (StatusCode::CONFLICT, json!({ "code": "echo", "detail": detail }).to_string())
@@ -122,14 +122,12 @@ async fn earlier_spellings_do_what_their_verbs_do() {
     let flags = format!("--to http://{} --token-file key", listener.local_addr().unwrap());
     let mut server = JoinSet::new();
     server.spawn(axum::serve(listener, Router::new().fallback(echo)).into_future());
-    let laptop = Laptop(folder("spellings"));
+    let laptop = Laptop(folder("requests"));
     laptop.shell("echo key >key").await.unwrap();
-    for case in SPELLINGS.trim().lines() {
-        let parts: Vec<_> = case.split(" | ").collect();
-        let earlier = laptop.shell(&format!("roost {} {flags}", parts[0])).await.unwrap_err();
-        let verb = laptop.shell(&format!("roost {} {flags}", parts[1])).await.unwrap_err();
-        assert!(earlier.contains("echo: ") && earlier.contains(parts[2]), "{case}: {earlier}");
-        assert_eq!(verb.replace("/v2/", "/v1/"), earlier, "{case}");
+    for case in REQUESTS.trim().lines() {
+        let (line, expected) = case.split_once(" | ").unwrap();
+        let error = laptop.shell(&format!("roost {line} {flags}")).await.unwrap_err();
+        assert!(error.contains("echo: ") && error.contains(expected), "{case}: {error}");
     }
 }
 
@@ -157,10 +155,10 @@ async fn help_and_completions_show_one_grammar() {
     let help = laptop.prints("roost --help", "\nMembers:\n  users ").await;
     assert!(!help.contains("Application:"), "a command has no group: {help}");
     assert!(!help.contains("\n  drain "), "{help}");
-    laptop.prints("roost help drain", "roost nodes drain c").await;
+    laptop.prints("roost nodes drain --help", "roost nodes drain c").await;
     laptop.prints("roost dev --help", "6379").await;
-    laptop.prints("roost files --help", "still work: ls, rm").await;
-    laptop.prints("roost status --help", "--secret-file").await;
+
+    laptop.prints("roost status --help", "--token-file").await;
     laptop.fails("roost shards lst", "'list'").await;
 
     let complete = "roost completions bash >script; bash -c '. ./script; COMP_WORDS=(roost users e); \

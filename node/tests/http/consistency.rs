@@ -22,16 +22,16 @@ async fn a_session_reads_its_writes_and_its_logout() {
     };
     for post in 0..20 {
         let body = format!("post {post}");
-        send("POST /v1/me/feed", Some(format!(r#"{{"body": "{body}"}}"#))).await;
-        let page = send(&format!("GET /v1/users/{}/posts", ann.id), None).await;
-        assert_eq!(page.json()["posts"][0]["body"], body);
+        send("POST /v2/posts", Some(format!(r#"{{"body": "{body}"}}"#))).await;
+        let page = send(&format!("GET /v2/posts?author={}", ann.id), None).await;
+        assert_eq!(page.json()["items"][0]["body"], body);
     }
-    let session = send("GET /v1/me/sessions", None).await.json()["sessions"][0]["session"].clone();
+    let session = send("GET /v2/me/sessions", None).await.json()["items"][0]["session"].clone();
     let ended =
-        send(&format!("DELETE /v1/me/sessions/{}", session.to_string().trim_matches('"')), None)
+        send(&format!("DELETE /v2/me/sessions/{}", session.to_string().trim_matches('"')), None)
             .await;
     assert!(ended.status < 300, "{ended:?}");
-    assert_eq!(send("GET /v1/me", None).await.status, 401);
+    assert_eq!(send("GET /v2/me", None).await.status, 401);
 }
 
 #[tokio::test]
@@ -39,13 +39,13 @@ async fn an_eventual_read_says_its_age() {
     let rig = rig().await;
     let ann = rig.register("ann").await;
     for bound in [0, 5_000] {
-        let request = ask("GET /v1/me").token(&ann.token).header("Roost-Consistency: eventual");
+        let request = ask("GET /v2/me").token(&ann.token).header("Roost-Consistency: eventual");
         let answer = rig.send(request.header(format!("Roost-Max-Age-Ms: {bound}"))).await;
         assert_eq!(answer.field("handle"), "ann");
         assert!(answer.header("roost-age-ms").unwrap().parse::<u64>().unwrap() <= bound);
     }
     let strong =
-        rig.send(ask("GET /v1/me").token(&ann.token).header("Roost-Consistency: strong")).await;
+        rig.send(ask("GET /v2/me").token(&ann.token).header("Roost-Consistency: strong")).await;
     assert_eq!(
         (strong.status, strong.header("roost-age-ms"), strong.header("roost-session")),
         (200, None, None)
@@ -57,7 +57,7 @@ async fn headers_that_do_not_fit_and_foreign_tokens_are_refused() {
     let other = Rig::start(&config::Config { cluster: "other".to_owned(), ..quick() }).await;
     let rig = rig().await;
     let token = async |rig: &Rig| {
-        let answer = rig.send(ask("GET /v1/site").header(SESSION)).await;
+        let answer = rig.send(ask("GET /v2/site").header(SESSION)).await;
         format!("Roost-Session: {}", answer.header("roost-session").unwrap())
     };
     let (own, foreign) = (token(&rig).await, token(&other).await);
@@ -75,8 +75,8 @@ async fn headers_that_do_not_fit_and_foreign_tokens_are_refused() {
     ];
     for (headers, code) in cases {
         let answer =
-            rig.send(headers.iter().fold(ask("GET /v1/site"), |it, line| it.header(*line))).await;
+            rig.send(headers.iter().fold(ask("GET /v2/site"), |it, line| it.header(*line))).await;
         assert_eq!((answer.status, &*answer.code()), (400, code), "{headers:?}");
     }
-    assert_eq!(rig.send(ask("GET /v1/site").header(SESSION).header(own)).await.status, 200);
+    assert_eq!(rig.send(ask("GET /v2/site").header(SESSION).header(own)).await.status, 200);
 }

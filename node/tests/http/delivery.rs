@@ -45,7 +45,7 @@ fn browser(endpoint: &str) -> Value {
 
 async fn register(rig: &Rig, user: &User, address: Value) {
     let body = json!({ "address": address, "label": "mine" }).to_string();
-    let add = ask("POST /v1/me/notifications/targets").token(&user.token).json(body);
+    let add = ask("POST /v2/me/notifications/targets").token(&user.token).json(body);
     let answer = rig.send(add).await;
     assert_eq!(answer.status, 201, "{answer:?}");
 }
@@ -61,24 +61,24 @@ async fn until(rig: &Rig, user: &User, path: &str, is_right: impl Fn(&Value) -> 
 async fn a_new_follower_is_told_to_browsers_that_are_there() {
     let context = NodeContext::new(1, Drift::default());
     let (rig, sink, received) = pushing(&context).await;
-    let key = rig.send(ask("GET /v1/notifications/web-push-key")).await.json();
+    let key = rig.send(ask("GET /v2/notifications/web-push-key")).await.json();
     assert_eq!(key["key"].as_str().map(str::len), Some(87), "{key}");
     let (alice, benno) = (rig.register("alice").await, rig.register("benno").await);
     for path in ["/there", "/gone"] {
         register(&rig, &alice, browser(&(sink.url() + path))).await;
     }
-    let follow = ask(&format!("PUT /v1/me/following/{}", alice.id)).token(&benno.token);
+    let follow = ask(&format!("PUT /v2/me/following/{}", alice.id)).token(&benno.token);
     assert!(rig.send(follow).await.status < 300);
 
-    let deliveries = "/v1/me/notifications/deliveries";
+    let deliveries = "/v2/me/notifications/deliveries";
     until(&rig, &alice, deliveries, |it| {
-        let states = it["deliveries"].as_array().into_iter().flatten().map(|it| &it["state"]);
+        let states = it["items"].as_array().into_iter().flatten().map(|it| &it["state"]);
         let states: Vec<_> = states.collect();
         states.len() == 2 && states.contains(&&json!("sent")) && !states.contains(&&json!("queued"))
     })
     .await;
-    let targets = "/v1/me/notifications/targets";
-    until(&rig, &alice, targets, |it| it["targets"].as_array().map(Vec::len) == Some(1)).await;
+    let targets = "/v2/me/notifications/targets";
+    until(&rig, &alice, targets, |it| it["items"].as_array().map(Vec::len) == Some(1)).await;
     let received = received.with(std::mem::take);
     assert_eq!(received.len(), 2, "each was asked once: {received:?}");
     let authorization = received[0].header("authorization");
@@ -90,8 +90,8 @@ async fn a_channel_without_settings_says_so() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
     register(&rig, &alice, json!({ "phone": { "number": "+49301234567" } })).await;
-    until(&rig, &alice, "/v1/me/notifications/deliveries", |it| {
-        let reason = it["deliveries"][0]["state"]["failed"].as_str();
+    until(&rig, &alice, "/v2/me/notifications/deliveries", |it| {
+        let reason = it["items"][0]["state"]["failed"].as_str();
         reason.is_some_and(|it| it.starts_with("the channel has no settings"))
     })
     .await;
@@ -103,15 +103,15 @@ async fn a_push_that_waits_for_its_next_attempt_ends_with_its_post() {
     let (rig, sink, _) = pushing(&context).await;
     let (alice, benno) = (rig.register("alice").await, rig.register("benno").await);
     register(&rig, &alice, browser(&(sink.url() + "/busy"))).await;
-    let publish = ask("POST /v1/me/feed").token(&benno.token).json(r#"{"body": "Oops @alice"}"#);
+    let publish = ask("POST /v2/posts").token(&benno.token).json(r#"{"body": "Oops @alice"}"#);
     let post = rig.send(publish).await.json()["post"].as_str().expect("an id").to_owned();
-    let deliveries = "/v1/me/notifications/deliveries";
-    until(&rig, &alice, deliveries, |it| it["deliveries"][0]["state"] == "queued").await;
+    let deliveries = "/v2/me/notifications/deliveries";
+    until(&rig, &alice, deliveries, |it| it["items"][0]["state"] == "queued").await;
 
-    let delete = ask(&format!("DELETE /v1/me/posts/{post}")).token(&benno.token);
+    let delete = ask(&format!("DELETE /v2/posts/{post}")).token(&benno.token);
     assert_eq!(rig.send(delete).await.status, 204);
     until(&rig, &alice, deliveries, |it| {
-        let reason = it["deliveries"][0]["state"]["failed"].as_str();
+        let reason = it["items"][0]["state"]["failed"].as_str();
         reason.is_some_and(|it| it.contains("it was read or withdrawn"))
     })
     .await;
@@ -123,18 +123,18 @@ async fn one_trace_shows_a_post_from_its_request_to_the_socket_and_the_push() {
     let (rig, sink, _) = pushing(&context).await;
     let (alice, benno) = (rig.register("alice").await, rig.register("benno").await);
     register(&rig, &alice, browser(&(sink.url() + "/there"))).await;
-    rig.send(ask(&format!("PUT /v1/me/following/{}", benno.id)).token(&alice.token)).await;
-    until(&rig, &benno, "/v1/me/notifications", |it| it["unread"] == 1).await;
+    rig.send(ask(&format!("PUT /v2/me/following/{}", benno.id)).token(&alice.token)).await;
+    until(&rig, &benno, "/v2/me/notifications", |it| it["unread"] == 1).await;
     let mut socket = Socket::connected(&rig, &alice.token).await;
     socket.say(&json!({ "id": 2, "subscribe": { "channel": format!("feed:{}", alice.id) } })).await;
     socket.hear().await;
 
     let id = "4bf92f3577b34da6a3ce929d0e0e4736";
     let publish =
-        ask("POST /v1/me/feed").token(&benno.token).json(r#"{"body": "Confidential, @alice"}"#);
+        ask("POST /v2/posts").token(&benno.token).json(r#"{"body": "Confidential, @alice"}"#);
     rig.send(publish.header(format!("traceparent: 00-{id}-00f067aa0ba902b7-01"))).await;
     let operator = User { id: String::new(), token: rig.operator.clone() };
-    until(&rig, &operator, &format!("/v1/operator/traces/{id}"), |trace| {
+    until(&rig, &operator, &format!("/v2/operator/traces/{id}"), |trace| {
         let text = trace.to_string();
         assert!(
             !["Confidential", "alice", &alice.id, &benno.id].iter().any(|it| text.contains(it)),
@@ -147,8 +147,7 @@ async fn one_trace_shows_a_post_from_its_request_to_the_socket_and_the_push() {
         let has = |name: &str| {
             spans().any(|it| it["text"].as_str().is_some_and(|it| it.starts_with(name)))
         };
-        let steps =
-            ["POST /v1/me/feed", "commit", "feeds.", "send to sockets", "job notifications."];
+        let steps = ["POST /v2/posts", "commit", "feeds.", "send to sockets", "job notifications."];
         steps.into_iter().all(has) && spans().all(|it| is_linked(it) && it["node"] == "n1")
     })
     .await;

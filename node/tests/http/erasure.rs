@@ -43,7 +43,7 @@ async fn deliveries(rig: &Rig) -> String {
     let mut all = Vec::new();
     for it in items(rig, "webhooks/all/deliveries").await {
         let line = format!(
-            "GET /v1/operator/webhooks/all/deliveries/{}",
+            "GET /v2/operator/webhooks/all/deliveries/{}",
             it["id"].as_str().expect("an id")
         );
         all.push(rig.send(ask(&line).token(&rig.operator)).await.json());
@@ -55,22 +55,22 @@ async fn deliveries(rig: &Rig) -> String {
 async fn a_suspended_account_is_exported_and_erased_from_the_logs() {
     let rig = Rig::start(&quick().with("webhooks", "allowed_networks", "127.0.0.0/8")).await;
     let webhook = json!({ "url": rig.url(), "events": ["*"], "is_disabled": true });
-    operate(&rig, "PUT /v1/operator/webhooks/all", webhook).await;
+    operate(&rig, "PUT /v2/operator/webhooks/all", webhook).await;
     let [ann, ben, _] = three(&rig).await;
     let chat = ann.gathers("group", &[&ben]).await;
     ann.says(&chat, "private message").await;
     ben.says(&chat, "lasting message").await;
-    let post = ann.does("POST /v1/me/feed", json!({ "body": "private post" })).await;
+    let post = ann.does("POST /v2/posts", json!({ "body": "private post" })).await;
     let of = json!({ "author": ann.id, "post": post["post"] });
-    ben.does("POST /v1/me/feed", json!({ "body": "lasting answer", "reply_to": of })).await;
-    ann.does("POST /v1/me/links", json!({ "url": "https://example.org/private" })).await;
+    ben.does("POST /v2/posts", json!({ "body": "lasting answer", "reply_to": of })).await;
+    ann.does("POST /v2/me/links", json!({ "url": "https://example.org/private" })).await;
     // A search counts as missed only when the indexes are current.
     until("the search is whole", async || {
-        ann.get("/v1/search?q=privatesearch").await["is_partial"] == false
+        ann.get("/v2/search?q=privatesearch").await["is_partial"] == false
     })
     .await;
     let suspend = json!({ "action": "suspend", "subject": { "account": ann.id } });
-    operate(&rig, "POST /v1/moderation/actions", suspend).await;
+    operate(&rig, "POST /v2/moderation/actions", suspend).await;
 
     let has = |text: &str, parts: &[&str]| parts.iter().all(|it| text.contains(it));
     let own = ["private message", "private post", "example.org/private", r#""kind":"profile""#];
@@ -84,7 +84,7 @@ async fn a_suspended_account_is_exported_and_erased_from_the_logs() {
     let logged = ["private message", "private post", "privatesearch"];
     until("the events are logged", async || has(&deliveries(&rig).await, &logged)).await;
 
-    let lines = ["DELETE /v1/operator/accounts/ann", "GET /v1/operator/accounts/ann/export"];
+    let lines = ["DELETE /v2/operator/accounts/ann", "GET /v2/operator/accounts/ann/export"];
     for line in lines {
         assert_eq!(ben.send(line, NONE).await.code(), "not_found", "{line}");
     }
@@ -107,12 +107,12 @@ async fn a_suspended_account_is_exported_and_erased_from_the_logs() {
 async fn the_drive_of_a_suspended_account_is_exported_and_the_audit_log_says_so() {
     let rig = rig().await;
     let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
-    let upload = ask("PUT /v1/drive/content?path=/notes/a.txt").bytes("private file");
+    let upload = ask("PUT /v2/drive/content?path=/notes/a.txt").bytes("private file");
     assert_eq!(rig.send(upload.token(&ann.token)).await.status, 201);
     processed(&rig, &ann, "b.txt", b"private upload").await;
     processed(&rig, &ann, "c.png", &photo(8, 8)).await;
     let suspend = json!({ "action": "suspend", "subject": { "account": ann.id } });
-    operate(&rig, "POST /v1/moderation/actions", suspend).await;
+    operate(&rig, "POST /v2/moderation/actions", suspend).await;
 
     let (key, drive) = (Key::new(&rig, &["accounts"]).await, "GET /v2/operator/accounts/ann/drive");
     assert_eq!(rig.send(ask(drive).token(&ben.token)).await.code(), "not_found");
@@ -205,7 +205,7 @@ async fn check_dead_jobs(queue: &'static str, payload: fn(&str) -> Value) {
         jobs.iter().map(|it| it.job.0.0).collect::<Vec<_>>()
     };
     until("both jobs have failed", async || dead().await == [1, 2]).await;
-    operate(&rig, "DELETE /v1/operator/accounts/ann", NONE).await;
+    operate(&rig, "DELETE /v2/operator/accounts/ann", NONE).await;
     until("only the other one is left", async || dead().await == [2]).await;
     // One more pass follows the account's last requests, and another the last retries.
     counts(&rig, "accounts.erasures", "delayed", 2).await;

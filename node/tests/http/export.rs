@@ -18,7 +18,7 @@ async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Value {
 
 /// All items by their kind, and the number of pages.
 async fn export(rig: &Rig, user: &User) -> (BTreeMap<String, Vec<Value>>, usize) {
-    let (mut found, mut path) = (BTreeMap::<_, Vec<_>>::new(), "/v1/me/export".to_owned());
+    let (mut found, mut path) = (BTreeMap::<_, Vec<_>>::new(), "/v2/me/export".to_owned());
     for pages in 1..=PAGES_MAX {
         let page = rig.send(ask(&format!("GET {path}")).token(&user.token)).await;
         assert_eq!(page.status, 200, "{path}: {page:?}");
@@ -30,7 +30,7 @@ async fn export(rig: &Rig, user: &User) -> (BTreeMap<String, Vec<Value>>, usize)
                 .push(item.clone());
         }
         let Some(next) = page["next"].as_str() else { return (found, pages) };
-        path = format!("/v1/me/export?cursor={next}");
+        path = format!("/v2/me/export?cursor={next}");
     }
     panic!("it does not end: {path}");
 }
@@ -46,28 +46,27 @@ async fn an_export_has_everything_once() {
     let mut bodies = Vec::new();
     for number in 0..120 {
         let body = format!("글 {number} 👩‍💻");
-        send(&rig, &ann, "POST /v1/me/feed", &json!({ "body": body })).await;
+        send(&rig, &ann, "POST /v2/posts", &json!({ "body": body })).await;
         bodies.push(json!(body));
     }
-    let post =
-        send(&rig, &ben, "POST /v1/me/feed", &json!({ "body": "Tea?" })).await["post"].clone();
+    let post = send(&rig, &ben, "POST /v2/posts", &json!({ "body": "Tea?" })).await["post"].clone();
     let of = json!({ "author": ben.id, "post": post });
-    send(&rig, &ann, "POST /v1/me/feed", &json!({ "body": "Yes", "reply_to": of })).await;
-    let reactions = format!("/v1/users/{}/posts/{}/reactions", ben.id, post.as_str().unwrap());
+    send(&rig, &ann, "POST /v2/posts", &json!({ "body": "Yes", "reply_to": of })).await;
+    let reactions = format!("/v2/users/{}/posts/{}/reactions", ben.id, post.as_str().unwrap());
     for reaction in ["like", "bookmark"] {
         send(&rig, &ann, &format!("PUT {reactions}/{reaction}"), &json!({})).await;
     }
-    send(&rig, &ann, &format!("PUT /v1/me/following/{}", ben.id), &json!({})).await;
-    send(&rig, &ann, &format!("PUT /v1/me/mutes/{}", ben.id), &json!({})).await;
-    let list = send(&rig, &ann, "POST /v1/me/lists", &json!({ "name": "차" })).await;
-    let member = format!("PUT /v1/me/lists/{}/members/{}", list["list"].as_str().unwrap(), ben.id);
+    send(&rig, &ann, &format!("PUT /v2/me/following/{}", ben.id), &json!({})).await;
+    send(&rig, &ann, &format!("PUT /v2/me/mutes/{}", ben.id), &json!({})).await;
+    let list = send(&rig, &ann, "POST /v2/me/lists", &json!({ "name": "차" })).await;
+    let member = format!("PUT /v2/me/lists/{}/members/{}", list["list"].as_str().unwrap(), ben.id);
     send(&rig, &ann, &member, &json!({})).await;
-    send(&rig, &ben, &format!("PUT /v1/me/following/{}", ann.id), &json!({})).await;
+    send(&rig, &ben, &format!("PUT /v2/me/following/{}", ann.id), &json!({})).await;
     let poll = json!({ "question": "Tea?", "choices": ["yes", "no"], "lasting_seconds": 600 });
-    send(&rig, &ann, "POST /v1/polls", &poll).await;
-    send(&rig, &ann, "POST /v1/me/links", &json!({ "url": "https://example.org" })).await;
+    send(&rig, &ann, "POST /v2/polls", &poll).await;
+    send(&rig, &ann, "POST /v2/me/links", &json!({ "url": "https://example.org" })).await;
     let report = json!({ "subject": { "account": ben.id }, "reason": "spam", "comment": "Ads" });
-    send(&rig, &ann, "POST /v1/reports", &report).await;
+    send(&rig, &ann, "POST /v2/reports", &report).await;
     for path in ["photos", "photos/a", "photos/b", "void"] {
         let url = format!("{}/{path}", rig.url());
         testkit::curl_signed("s3", [&*ann.token; 2], &["-X", "PUT", &url]).await;
@@ -99,7 +98,7 @@ async fn an_export_has_everything_once() {
     assert_eq!(found["list"][0]["members"], json!([ben.id]));
     assert_eq!(found["poll"][0]["results"]["question"], "Tea?", "{found:?}");
 
-    let wrong = rig.send(ask("GET /v1/me/export?cursor=secrets").token(&ann.token)).await;
+    let wrong = rig.send(ask("GET /v2/me/export?cursor=secrets").token(&ann.token)).await;
     assert_eq!(wrong.code(), "invalid_input");
     rig.stop().await;
 }

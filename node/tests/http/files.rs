@@ -58,7 +58,7 @@ pub(crate) async fn upload(rig: &Rig, user: &User, name: &str, bytes: &[u8]) -> 
 pub(crate) async fn processed(rig: &Rig, user: &User, name: &str, bytes: &[u8]) -> Value {
     let uploaded = upload(rig, user, name, bytes).await;
     assert_eq!((uploaded.status, &*uploaded.field("state")), (201, "waiting"), "{uploaded:?}");
-    let line = format!("GET /v1/me/files/{}", uploaded.field("file"));
+    let line = format!("GET /v2/me/files/{}", uploaded.field("file"));
     until("the file is processed", async || {
         let file = rig.send(ask(&line).token(&user.token)).await;
         assert_eq!(file.status, 200, "{file:?}");
@@ -70,7 +70,7 @@ pub(crate) async fn processed(rig: &Rig, user: &User, name: &str, bytes: &[u8]) 
 /// Shows a picture or a video in a public post.
 pub(crate) async fn make_public(rig: &Rig, user: &User, file: &Value) {
     let post = json!({ "body": "", "attachments": [{ "files": [file] }] }).to_string();
-    assert_eq!(rig.send(ask("POST /v1/posts").token(&user.token).json(post)).await.status, 201);
+    assert_eq!(rig.send(ask("POST /v2/posts").token(&user.token).json(post)).await.status, 201);
     // No test looks at the cache of this size. A video lacks it, but is known.
     let line = format!("GET /media/{}/{}/avatar", user.id, file.as_str().expect("an id"));
     let is_known = |it: Served| !String::from_utf8_lossy(&it.body).contains("file_unknown");
@@ -133,7 +133,7 @@ async fn a_picture_is_served_in_all_sizes() {
     assert_eq!((head.status, head.body.len()), (200, 0));
     assert_eq!(head.header("content-length"), Some(&*length));
 
-    let deleted = format!("DELETE /v1/me/files/{}", file["file"].as_str().unwrap());
+    let deleted = format!("DELETE /v2/me/files/{}", file["file"].as_str().unwrap());
     assert_eq!(rig.send(ask(&deleted).token(&ann.token)).await.status, 204);
     // Caches have dropped it within a second.
     let is_gone = async || fetch(&rig, &format!("GET {small}"), &[]).await.status == 404;
@@ -149,7 +149,7 @@ async fn a_picture_is_made_in_other_sizes_for_signed_addresses() {
     make_public(&rig, &ann, &file["file"]).await;
     let sign = async |file: &Value, query: &str| {
         let id = file["file"].as_str().expect("an id");
-        let line = format!("GET /v1/users/{}/files/{id}/address?{query}", ann.id);
+        let line = format!("GET /v2/users/{}/files/{id}/address?{query}", ann.id);
         rig.send(ask(&line).token(&ann.token)).await
     };
     let sizes = [
@@ -242,7 +242,7 @@ async fn an_upload_that_is_repeated_under_its_key_is_stored_once() {
     assert_eq!(send("k", "c", &large).await.code(), "idempotency_key_reused");
     assert_eq!(send("k", "b", &vec![8; large.len()]).await.code(), "idempotency_key_reused");
     assert_eq!(send("a b", "b", b"a").await.code(), "idempotency_key_invalid");
-    let usage = rig.send(ask("GET /v1/me/storage").token(&ann.token)).await.json();
+    let usage = rig.send(ask("GET /v2/me/storage").token(&ann.token)).await.json();
     assert_eq!(usage["objects"], 2, "{usage}");
     rig.stop().await;
 }
@@ -268,8 +268,8 @@ async fn uploads_are_joined_only_when_all_are_complete() {
     assert_eq!(rig.send(rest.clone().bytes("abd")).await.code(), "upload_checksum");
     assert_eq!(rig.send(rest.bytes("abc")).await.status, 204);
     assert_eq!(rig.send(join).await.status, 201);
-    let files = rig.send(ask("GET /v1/me/files").token(&ann.token)).await.json();
-    assert_eq!(files["files"][0]["bytes"], 10, "{files}");
+    let files = rig.send(ask("GET /v2/me/files").token(&ann.token)).await.json();
+    assert_eq!(files["items"][0]["bytes"], 10, "{files}");
     rig.stop().await;
 }
 
@@ -279,17 +279,17 @@ async fn posts_and_profiles_show_pictures() {
     let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
     let file = processed(&rig, &ann, "a.jpg", &photo(500, 300)).await;
     let id = file["file"].as_str().unwrap();
-    let described = ask(&format!("PUT /v1/me/files/{id}")).token(&ann.token);
+    let described = ask(&format!("PUT /v2/me/files/{id}")).token(&ann.token);
     let described = rig.send(described.json(json!({ "description": "Sea" }).to_string())).await;
     assert_eq!(described.field("description"), "Sea", "{described:?}");
 
     let publish = async |user: &User, body: Value| {
-        rig.send(ask("POST /v1/me/feed").token(&user.token).json(body.to_string())).await
+        rig.send(ask("POST /v2/posts").token(&user.token).json(body.to_string())).await
     };
     let post = json!({ "body": "", "attachments": [{ "files": [id] }] });
     let published = publish(&ann, post.clone()).await;
     assert_eq!(published.status, 201, "{published:?}");
-    let feed = rig.send(ask("GET /v1/me/feed").token(&ann.token)).await.json();
+    let feed = rig.send(ask("GET /v2/me/feed").token(&ann.token)).await.json();
     let shown = &feed["items"][0]["attachments"][0]["files"][0];
     assert_eq!((&shown["file"], &shown["description"]), (&json!(id), &json!("Sea")), "{feed}");
     assert_eq!((&shown["width"], &shown["height"]), (&json!(500), &json!(300)), "{feed}");
@@ -319,11 +319,11 @@ async fn posts_and_profiles_show_pictures() {
     }
 
     let profile = async |user: &User, avatar: &Value| {
-        let body = json!({ "avatar": avatar, "is_locked": false }).to_string();
-        rig.send(ask("PUT /v1/me/profile").token(&user.token).json(body)).await
+        let body = json!({ "avatar": avatar }).to_string();
+        rig.send(ask("PATCH /v2/me/profile").token(&user.token).json(body)).await
     };
-    assert_eq!(profile(&ann, &file["file"]).await.status, 204);
-    let seen = rig.send(ask(&format!("GET /v1/users/{}", ann.id)).token(&ben.token)).await;
+    assert_eq!(profile(&ann, &file["file"]).await.status, 200);
+    let seen = rig.send(ask(&format!("GET /v2/users/{}", ann.id)).token(&ben.token)).await;
     assert_eq!(seen.field("avatar"), id);
     assert_eq!(profile(&ben, &file["file"]).await.code(), "file_unknown");
     assert_eq!(profile(&ann, &text["file"]).await.code(), "profile_avatar");

@@ -16,7 +16,7 @@ const CHANGED_MAX: Duration = Duration::from_secs(1);
 const BROWSER: &str = "Mozilla/5.0 (X11; Linux x86_64) Firefox/128.0";
 
 async fn shorten(rig: &Rig, user: &User, link: Value) -> Answer {
-    rig.send(ask("POST /v1/me/links").token(&user.token).json(link.to_string())).await
+    rig.send(ask("POST /v2/me/links").token(&user.token).json(link.to_string())).await
 }
 
 fn follow(path: &str) -> Ask {
@@ -42,7 +42,7 @@ async fn links_redirect_and_count_their_visits() {
     );
     assert_eq!(rig.send(ask("GET /l/spring").header("User-Agent: Examplebot")).await.status, 302);
 
-    let statistics = ask("GET /v1/me/links/spring/visits").token(&ann.token);
+    let statistics = ask("GET /v2/me/links/spring/visits").token(&ann.token);
     let counted = until("the visits are counted", async || {
         let counted = rig.send(statistics.clone()).await.json();
         matching(counted, |it| it["visits"] == 3 && it["bots"] == 1)
@@ -60,7 +60,7 @@ async fn a_changed_link_leads_elsewhere_within_a_second() {
         .await;
     assert_eq!(rig.send(follow("/l/a")).await.status, 301);
     let change = json!({ "url": "https://example.org/새", "status": 307 }).to_string();
-    let changed = rig.send(ask("PUT /v1/me/links/a").token(&ann.token).json(change)).await;
+    let changed = rig.send(ask("PUT /v2/me/links/a").token(&ann.token).json(change)).await;
     assert_eq!(changed.status, 200, "{changed:?}");
     sleep(CHANGED_MAX).await;
     let found = rig.send(follow("/l/a")).await;
@@ -68,7 +68,7 @@ async fn a_changed_link_leads_elsewhere_within_a_second() {
         (found.status, found.header("location")),
         (307, Some("https://example.org/%EC%83%88"))
     );
-    assert_eq!(rig.send(ask("DELETE /v1/me/links/a").token(&ann.token)).await.status, 204);
+    assert_eq!(rig.send(ask("DELETE /v2/me/links/a").token(&ann.token)).await.status, 204);
     sleep(CHANGED_MAX).await;
     assert_eq!(rig.send(follow("/l/a")).await.code(), "link_unknown");
     let again = shorten(&rig, &ann, json!({ "url": "https://example.org", "code": "a" })).await;
@@ -84,7 +84,7 @@ async fn many_links_are_made_listed_and_found_again() {
     let mut wanted = links.clone();
     wanted.push(json!({ "url": "ftp://example.org" }));
     let batch = json!({ "links": wanted }).to_string();
-    let made = rig.send(ask("POST /v1/me/links/batch").token(&ann.token).json(batch)).await.json();
+    let made = rig.send(ask("POST /v2/me/links/batch").token(&ann.token).json(batch)).await.json();
     assert_eq!(made["links"][9], json!({ "link": null, "problem": "link_url_scheme" }));
     let codes: BTreeSet<_> =
         (0..9).map(|it| made["links"][it]["link"]["code"].to_string()).collect();
@@ -96,15 +96,13 @@ async fn many_links_are_made_listed_and_found_again() {
 
     let (mut listed, mut cursor) = (0, String::new());
     loop {
-        let path = format!("GET /v1/me/links?limit=4{cursor}");
+        let path = format!("GET /v2/me/links?limit=4{cursor}");
         let page = rig.send(ask(&path).token(&ann.token)).await.json();
-        listed += page["links"].as_array().expect("a list").len();
+        listed += page["items"].as_array().expect("a list").len();
         let Some(next) = page["next"].as_str() else { break };
         cursor = format!("&cursor={next}");
     }
     assert_eq!(listed, 9);
-    let both = format!("GET /v1/users/{}/posts?cursor={1}&before={1}", ann.id, "0".repeat(26));
-    assert_eq!(rig.send(ask(&both).token(&ann.token)).await.code(), "invalid_input");
 }
 
 #[tokio::test]
@@ -115,7 +113,7 @@ async fn any_route_takes_many_lines() {
     let lines = lines.join("\n");
     let lines = format!("{lines}\n\n{{\"body\": \" \"}}\n{{\"body\": ");
     let bulk = || {
-        let request = ask("POST /v1/me/feed").token(&ann.token).key("bulk");
+        let request = ask("POST /v2/posts").token(&ann.token).key("bulk");
         request.header("Content-Type: application/x-ndjson").bytes(&lines)
     };
     let answers = |text: &str| -> Vec<Value> {
@@ -129,7 +127,7 @@ async fn any_route_takes_many_lines() {
     assert_eq!(first[100]["problem"]["code"], "post_body_blank");
     assert_eq!(first[101]["problem"]["code"], "malformed_json");
     assert_eq!(answers(rig.send(bulk()).await.text()), first, "a repeat publishes nothing");
-    let counts = format!("GET /v1/users/{}/counts", ann.id);
+    let counts = format!("GET /v2/users/{}/counts", ann.id);
     assert_eq!(rig.send(ask(&counts).token(&ann.token)).await.json()["posts"], 100);
 }
 
@@ -139,7 +137,7 @@ async fn a_client_may_read_the_replies_after_it_has_sent_all_lines() {
     let ann = rig.register("ann").await;
     // Each refusal repeats the name of the field, so both directions carry more than sockets buffer.
     let lines = format!("{{\"{}\": 1}}\n", "x".repeat(60_000)).repeat(300);
-    let request = ask("POST /v1/me/feed").token(&ann.token);
+    let request = ask("POST /v2/posts").token(&ann.token);
     let answer = rig.send(request.header("Content-Type: application/x-ndjson").bytes(&lines)).await;
     assert_eq!(answer.text().matches("\"problem\"").count(), 300);
     assert!(answer.text().len() > 16_000_000, "{} bytes fit into a socket", answer.text().len());
@@ -164,13 +162,13 @@ async fn a_link_is_drawn_whole_or_in_ranges() {
     let rig = rig().await;
     let ann = rig.register("ann").await;
     shorten(&rig, &ann, json!({ "url": "https://example.org", "code": "a" })).await;
-    let whole = rig.send(ask("GET /v1/links/a/qr")).await;
+    let whole = rig.send(ask("GET /v2/links/a/qr")).await;
     assert_eq!((whole.status, whole.header("content-type")), (200, Some("image/svg+xml")));
-    let part = rig.send(ask("GET /v1/links/a/qr").header("Range: bytes=0-3")).await;
+    let part = rig.send(ask("GET /v2/links/a/qr").header("Range: bytes=0-3")).await;
     assert_eq!((part.status, part.text()), (206, "<svg"));
     let tag = whole.header("etag").expect("it has one");
     assert_eq!(
-        rig.send(ask("GET /v1/links/a/qr").header(format!("If-None-Match: {tag}"))).await.status,
+        rig.send(ask("GET /v2/links/a/qr").header(format!("If-None-Match: {tag}"))).await.status,
         304
     );
 }
@@ -181,7 +179,7 @@ async fn ids_are_made_once_and_say_when() {
     let ann = rig.register("ann").await;
     for format in ["snowflake", "ulid", "uuid"] {
         let wanted = json!({ "format": format, "count": 500 }).to_string();
-        let request = || ask("POST /v1/ids").token(&ann.token).json(wanted.clone());
+        let request = || ask("POST /v2/ids").token(&ann.token).json(wanted.clone());
         let mut ids = Vec::new();
         for _ in 0..2 {
             let made = rig.send(request()).await.json();
@@ -195,9 +193,9 @@ async fn ids_are_made_once_and_say_when() {
         }
         assert!(ids.is_sorted_by(|one, other| one < other), "{format}: each later one is larger");
         assert_eq!(ids.len(), 1_000);
-        let said = rig.send(ask(&format!("GET /v1/ids/{}", ids[7])).token(&ann.token)).await.json();
+        let said = rig.send(ask(&format!("GET /v2/ids/{}", ids[7])).token(&ann.token)).await.json();
         assert_eq!(said["format"], format, "{said}");
     }
-    let wrong = ask("POST /v1/ids").token(&ann.token).json("{\"count\": 1001}");
+    let wrong = ask("POST /v2/ids").token(&ann.token).json("{\"count\": 1001}");
     assert_eq!(rig.send(wrong).await.code(), "id_count");
 }

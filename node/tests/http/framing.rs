@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 /// A request to count, with the headers that frame its body.
 fn count(user: &User, framing: &str, body: &str) -> String {
     format!(
-        "POST /v1/test/count HTTP/1.1\r\nHost: test\r\nAuthorization: Bearer {}\r\n\
+        "POST /v2/test/count HTTP/1.1\r\nHost: test\r\nAuthorization: Bearer {}\r\n\
          Content-Type: application/json\r\n{framing}\r\n{body}",
         user.token
     )
@@ -43,7 +43,7 @@ async fn lengths_are_checked_before_anything_is_read() {
 
 #[tokio::test]
 async fn a_refusal_instead_of_100_continue_closes_the_connection() {
-    let head = "POST /v1/me/feed HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 1";
+    let head = "POST /v2/posts HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 1";
     // The byte is the body, or the first of the next request.
     let text = rig().await.exchange(format!("{head}\r\n\r\nG")).await;
     assert!(text.starts_with("HTTP/1.1 401") && text.contains("connection: close"), "{text}");
@@ -53,7 +53,7 @@ async fn a_refusal_instead_of_100_continue_closes_the_connection() {
 async fn a_refusal_before_the_body_keeps_the_connection() {
     let rig = rig().await;
     let (mut stream, mut text) = (TcpStream::connect(rig.address).await.unwrap(), String::new());
-    let head = "POST /v1/me/feed HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n";
+    let head = "POST /v2/posts HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n";
     stream.write_all(head.as_bytes()).await.unwrap();
     stream.peek(&mut [0]).await.unwrap();
     let rest = "{}GET /livez HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";

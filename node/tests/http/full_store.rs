@@ -52,7 +52,7 @@ async fn on_the_small_disk() {
         let shown = fetch_as(&rig, &ann, &format!("/media/{}/{file}/original", ann.id)).await;
         assert!(shown.body == bytes, "{}", shown.head);
     };
-    let usage = async || rig.send(ask("GET /v1/me/storage").token(&ann.token)).await.json();
+    let usage = async || rig.send(ask("GET /v2/me/storage").token(&ann.token)).await.json();
     let bytes = noise(2_000_000);
     let first = processed(&rig, &ann, "first", &bytes[..500_000]).await;
     let before = usage().await;
@@ -66,7 +66,7 @@ async fn on_the_small_disk() {
         until("only the first file is on the disk", async || stored() == 1).await;
     }
     assert_eq!(usage().await, before);
-    let listed = rig.send(ask("GET /v1/me/files").token(&ann.token)).await;
+    let listed = rig.send(ask("GET /v2/me/files").token(&ann.token)).await;
     assert!(listed.text().contains("first") && !listed.text().contains("second"), "{listed:?}");
     check_shown(first["file"].as_str().unwrap(), &bytes[..500_000]).await;
 

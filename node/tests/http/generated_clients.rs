@@ -7,8 +7,6 @@ use serde_json::{Value, json};
 use testkit::{ROOT, folder, tool, variable};
 use tokio::process::Command;
 
-use crate::socket::Socket;
-
 async fn run(command: &mut Command) {
     let output = command.output().await.expect("it can be started");
     let [text, errors] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
@@ -46,9 +44,8 @@ async fn the_types_of_the_sdk_are_current() {
 #[tokio::test]
 async fn types_and_operations_have_readable_names() {
     let rig = rig().await;
-    let v1 = rig.send(ask("GET /openapi.json")).await.json();
-    let v2 = rig.send(ask("GET /v2/openapi.json")).await.json();
-    let (schemas, mut unclear) = (&v2["components"]["schemas"], Vec::new());
+    let document = rig.send(ask("GET /v2/openapi.json")).await.json();
+    let (schemas, mut unclear) = (&document["components"]["schemas"], Vec::new());
     for (name, schema) in fields(schemas) {
         // The second type of a name gets a number, unless it has `#[schemars(rename = "…")]`.
         let is_numbered = name.strip_suffix('2').is_some_and(|it| schemas.get(it).is_some());
@@ -57,7 +54,7 @@ async fn types_and_operations_have_readable_names() {
             unclear.push(name.as_str());
         }
     }
-    let shipped = fields(&v2["paths"]).filter(|it| !it.0.starts_with("/v2/test/"));
+    let shipped = fields(&document["paths"]).filter(|it| !it.0.starts_with("/v2/test/"));
     for (_, operation) in shipped.flat_map(|it| fields(it.1)) {
         let name = operation["operationId"].as_str().expect("each has one");
         if name.matches(char::is_uppercase).count() < 2 || name.starts_with("My") {
@@ -67,15 +64,8 @@ async fn types_and_operations_have_readable_names() {
     }
     assert!(unclear.is_empty(), "{unclear:?}");
 
-    let poll = &v2["paths"]["/v2/polls/{poll}"]["get"];
+    let poll = &document["paths"]["/v2/polls/{poll}"]["get"];
     assert_eq!([&poll["operationId"], &poll["summary"]], ["ReadPoll", "Read poll"]);
     assert_eq!(poll["x-problems"]["422"]["invalid_input"], "none");
-    assert_eq!(v1["paths"]["/v1/polls/{poll}"]["get"]["operationId"], "Results");
-    assert_eq!(v2["paths"]["/files/upload"]["post"]["operationId"], "UploadFile");
-
-    let ann = rig.register("ann").await;
-    let mut socket = Socket::connected(&rig, &ann.token).await;
-    for (id, name) in [(2, "Me"), (3, "ReadOwnAccount")] {
-        assert!(socket.rpc(id, name, json!({})).await.to_string().contains(&ann.id), "{name}");
-    }
+    assert_eq!(document["paths"]["/files/upload"]["post"]["operationId"], "UploadFile");
 }

@@ -18,7 +18,7 @@ mod routes;
 const UUID: &str = "8e03978e-40d5-43e8-bc93-6894a57f9324";
 
 fn count(user: &User, key: &str) -> Ask {
-    ask("POST /v1/test/count").token(&user.token).key(key).json("{\"what\": \"sheep\"}")
+    ask("POST /v2/test/count").token(&user.token).key(key).json("{\"what\": \"sheep\"}")
 }
 
 #[tokio::test]
@@ -37,7 +37,7 @@ async fn a_repeat_gets_the_first_answer() {
 async fn every_command_of_an_operation_has_its_own_name() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
-    let twice = || ask("POST /v1/test/count-twice").token(&alice.token).json("{\"what\": \"a\"}");
+    let twice = || ask("POST /v2/test/count-twice").token(&alice.token).json("{\"what\": \"a\"}");
     for _ in 0..2 {
         let answer = rig.send(twice().key("one")).await;
         assert_eq!(answer.json(), json!([1, 2]), "{answer:?}");
@@ -48,7 +48,7 @@ async fn every_command_of_an_operation_has_its_own_name() {
 #[tokio::test]
 async fn a_repeat_gets_the_same_id_and_secrets() {
     let rig = rig().await;
-    let secrets = || ask("POST /v1/test/secrets").json("{}");
+    let secrets = || ask("POST /v2/test/secrets").json("{}");
     let first = rig.send(secrets().key("one")).await.json();
     assert_eq!(rig.send(secrets().key("one")).await.json(), first);
     assert_ne!(first[1], first[2], "two secrets of one request differ");
@@ -64,11 +64,11 @@ async fn a_repeat_gets_the_same_id_and_secrets() {
 async fn a_repeated_registration_yields_a_token_that_works() {
     let rig = rig().await;
     let body = "{\"handle\": \"alice\", \"password\": \"correct horse\"}";
-    let register = || ask("POST /v1/accounts").key("one").json(body);
+    let register = || ask("POST /v2/accounts").key("one").json(body);
     let first = rig.send(register()).await;
     let second = rig.send(register()).await;
     assert_eq!((second.status, second.json()), (201, first.json()));
-    let answer = rig.send(ask("GET /v1/me").token(&second.field("token"))).await;
+    let answer = rig.send(ask("GET /v2/me").token(&second.field("token"))).await;
     assert_eq!(answer.field("handle"), "alice");
 }
 
@@ -78,10 +78,10 @@ async fn a_key_is_for_one_request() {
     let alice = rig.register("alice").await;
     assert_eq!(rig.send(count(&alice, "one")).await.status, 200);
     let others = [
-        ask("POST /v1/test/count").json("{\"what\": \"goat\"}"),
-        ask("POST /v1/test/count").json("{\"what\":\"sheep\"}"),
-        ask("POST /v1/test/count-twice").json("{\"what\": \"sheep\"}"),
-        ask("DELETE /v1/me/posts/00000000000000000000000001"),
+        ask("POST /v2/test/count").json("{\"what\": \"goat\"}"),
+        ask("POST /v2/test/count").json("{\"what\":\"sheep\"}"),
+        ask("POST /v2/test/count-twice").json("{\"what\": \"sheep\"}"),
+        ask("DELETE /v2/posts/00000000000000000000000001"),
     ];
     for other in others {
         let answer = rig.send(other.token(&alice.token).key("one")).await;
@@ -96,7 +96,7 @@ async fn a_key_is_remembered_wherever_the_request_goes() {
     let rig = rig().await;
     for (handle, expected) in [("alice", 201), ("bob", 422), ("carol", 422), ("alice", 201)] {
         let body = format!("{{\"handle\": \"{handle}\", \"password\": \"correct horse\"}}");
-        let answer = rig.send(ask("POST /v1/accounts").key(UUID).json(body)).await;
+        let answer = rig.send(ask("POST /v2/accounts").key(UUID).json(body)).await;
         assert_eq!(answer.status, expected, "{handle}: {answer:?}");
     }
 }
@@ -107,12 +107,12 @@ async fn visitors_do_not_share_their_keys() {
     let rig = Rig::start(&Config { trusted_proxies, ..quick() }).await;
     for handle in ["alice", "bob"] {
         let body = json!({ "handle": handle, "password": "correct horse" }).to_string();
-        let answer = rig.send(ask("POST /v1/accounts").key("1").json(body)).await;
+        let answer = rig.send(ask("POST /v2/accounts").key("1").json(body)).await;
         assert_eq!(answer.status, 201, "{handle}: {answer:?}");
     }
     let secrets = async |key: &str, from: u8| {
         let request =
-            ask("POST /v1/test/secrets").header(format!("X-Forwarded-For: 192.0.2.{from}"));
+            ask("POST /v2/test/secrets").header(format!("X-Forwarded-For: 192.0.2.{from}"));
         rig.send(request.key(key).json("{}")).await.json()
     };
     assert_eq!(secrets("1", 1).await, secrets("1", 1).await);
@@ -131,7 +131,7 @@ async fn quotes_make_no_other_key() {
         assert_eq!(rig.send(count(&alice, key)).await.json(), 2, "{key}");
     }
     let bulk = |key: &str| {
-        let request = ask("POST /v1/test/count").token(&alice.token).key(key);
+        let request = ask("POST /v2/test/count").token(&alice.token).key(key);
         request.header("Content-Type: application/x-ndjson").bytes("{\"what\": \"a\"}\n".repeat(2))
     };
     let first = rig.send(bulk("\"all\"")).await;
@@ -167,7 +167,7 @@ async fn keys_of_an_earlier_release_are_known() {
     for (key, counted) in [("one", 1), ("\"two\"", 2)] {
         count_as_before(&rig, &alice, key).await;
         assert_eq!(rig.send(count(&alice, key)).await.json(), counted, "{key}");
-        let other = ask("POST /v1/test/count").token(&alice.token).key(key);
+        let other = ask("POST /v2/test/count").token(&alice.token).key(key);
         let answer = rig.send(other.json("{\"what\": \"goat\"}")).await;
         assert_eq!(answer.code(), "idempotency_key_reused", "{key}");
     }
@@ -178,7 +178,7 @@ async fn keys_of_an_earlier_release_are_known() {
 async fn a_slash_behind_the_path_makes_no_other_request() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
-    for path in ["/v1/test/count", "/v1/test/count/"] {
+    for path in ["/v2/test/count", "/v2/test/count/"] {
         let request = ask(&format!("POST {path}")).token(&alice.token).key("one");
         assert_eq!(rig.send(request.json("{\"what\": \"a\"}")).await.json(), 1, "{path}");
     }
@@ -211,6 +211,6 @@ async fn twins_at_the_same_time_have_one_effect() {
 #[tokio::test]
 async fn reading_needs_no_key() {
     let rig = rig().await;
-    let answer = rig.send(ask("GET /v1/test/echo/1").key("a b")).await;
+    let answer = rig.send(ask("GET /v2/test/echo/1").key("a b")).await;
     assert_eq!(answer.status, 200, "{answer:?}");
 }

@@ -24,7 +24,7 @@ fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> Import {
         verify: false,
         json: false,
         token_file: None,
-        operator_token: None,
+
         form: Form::default(),
     }
 }
@@ -34,7 +34,7 @@ async fn feed(rig: &Rig, token: &str) -> BTreeMap<String, Vec<String>> {
     let mut feed: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut query = "limit=100".to_owned();
     loop {
-        let page = rig.send(ask(&format!("GET /v1/me/feed?{query}")).token(token)).await.json();
+        let page = rig.send(ask(&format!("GET /v2/me/feed?{query}")).token(token)).await.json();
         for item in page["items"].as_array().unwrap_or_else(|| panic!("{page}")) {
             let text = |name: &str| item[name].as_str().expect("it is text").to_owned();
             feed.entry(text("handle")).or_default().insert(0, text("body"));
@@ -171,7 +171,7 @@ async fn change_follows(rig: &Rig, expected: &mut Expected, tokens: &[String], c
         }
         let (token, name) = (&tokens[reader], &people[other]);
         if !users.contains_key(name) {
-            let found = rig.send(ask(&format!("GET /v1/handles/{name}")).token(token)).await;
+            let found = rig.send(ask(&format!("GET /v2/handles/{name}")).token(token)).await;
             users.insert(name.clone(), found.field("user"));
         }
         let follows = expected.follows.get_mut(&people[reader]).expect("a person");
@@ -180,7 +180,7 @@ async fn change_follows(rig: &Rig, expected: &mut Expected, tokens: &[String], c
             follows.insert(name.clone());
         }
         let method = if is_followed { "DELETE" } else { "PUT" };
-        let request = ask(&format!("{method} /v1/me/following/{}", users[name])).token(token);
+        let request = ask(&format!("{method} /v2/me/following/{}", users[name])).token(token);
         assert_eq!(rig.send(request).await.status, 204);
     }
 }
@@ -231,7 +231,9 @@ async fn the_operator_imports_into_a_closed_site() {
     let error = anonymous.clone().import().await.expect_err("registration is closed");
     assert!(error.to_string().contains("registration_closed"), "{error}");
 
-    let of_operator = Import { operator_token: Some(rig.operator.clone()), ..anonymous };
+    let token_file = folder.join("token");
+    std::fs::write(&token_file, &rig.operator).expect("the folder is ours");
+    let of_operator = Import { token_file: Some(token_file), ..anonymous };
     of_operator.clone().import().await.expect("the operator may");
     check(&rig, &of_operator).await;
 }

@@ -23,7 +23,7 @@ use tokio::time::timeout;
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
 async fn get(rig: &Rig, path: &str) -> Value {
-    let answer = rig.send(ask(&format!("GET /v1/operator/{path}")).token(&rig.operator)).await;
+    let answer = rig.send(ask(&format!("GET /v2/operator/{path}")).token(&rig.operator)).await;
     assert_eq!(answer.status, 200, "{answer:?}");
     answer.json()
 }
@@ -34,7 +34,7 @@ async fn send(rig: &Rig, line: &str, body: &Value) -> Answer {
 }
 
 async fn enqueue(rig: &Rig, queue: &str, payload: &str) -> String {
-    let line = format!("POST /v1/operator/queues/{queue}/jobs");
+    let line = format!("POST /v2/operator/queues/{queue}/jobs");
     let answer = send(rig, &line, &json!({ "payload": payload })).await;
     assert_eq!(answer.status, 201, "{answer:?}");
     answer.field("job")
@@ -44,7 +44,7 @@ async fn enqueue(rig: &Rig, queue: &str, payload: &str) -> String {
 pub(crate) async fn counts(rig: &Rig, queue: &str, name: &str, expected: u64) {
     until(&format!("{queue} has {expected} {name}"), async || {
         matching(get(rig, "queues").await, |list| {
-            let queues = list["queues"].as_array().expect("a list");
+            let queues = list["items"].as_array().expect("a list");
             queues.iter().any(|it| it["queue"] == *queue && it["counts"][name] == expected)
         })
     })
@@ -60,19 +60,19 @@ async fn a_job_that_cannot_succeed_is_a_dead_letter_until_an_operator_decides() 
     let job = enqueue(&rig, "jobs.probe", "no JSON").await;
     counts(&rig, "jobs.probe", "dead", 1).await;
     let dead = get(&rig, "queues/jobs.probe/jobs?of=dead").await;
-    assert_eq!(dead["jobs"][0]["job"], *job);
-    assert!(dead["jobs"][0]["error"].as_str().unwrap().starts_with("the payload: "), "{dead}");
+    assert_eq!(dead["items"][0]["job"], *job);
+    assert!(dead["items"][0]["error"].as_str().unwrap().starts_with("the payload: "), "{dead}");
     let metrics = rig.send(ask("GET /metrics").token(&rig.operator)).await;
     let counted = r#"roost_queue_jobs{queue="jobs.probe",state="dead"} 1"#;
     assert!(metrics.text().lines().any(|it| it == counted), "{metrics:?}");
 
-    let path = format!("/v1/operator/queues/jobs.probe/jobs/{job}");
+    let path = format!("/v2/operator/queues/jobs.probe/jobs/{job}");
     assert_eq!(send(&rig, &format!("POST {path}/retry"), &json!({})).await.status, 204);
     counts(&rig, "jobs.probe", "dead", 1).await;
     assert_eq!(send(&rig, &format!("DELETE {path}"), &Value::Null).await.status, 204);
     counts(&rig, "jobs.probe", "dead", 0).await;
     assert_eq!(send(&rig, &format!("DELETE {path}"), &Value::Null).await.code(), "job_unknown");
-    let answer = rig.send(ask("GET /v1/operator/queues")).await;
+    let answer = rig.send(ask("GET /v2/operator/queues")).await;
     assert_eq!(answer.code(), "not_found", "operators only");
 }
 
@@ -80,7 +80,7 @@ async fn a_job_that_cannot_succeed_is_a_dead_letter_until_an_operator_decides() 
 async fn a_paused_queue_hands_out_nothing() {
     let rig = rig().await;
     let pause = |is_paused: bool| json!({ "is_paused": is_paused });
-    let path = "PUT /v1/operator/queues/jobs.probe/pause";
+    let path = "PUT /v2/operator/queues/jobs.probe/pause";
     assert_eq!(send(&rig, path, &pause(true)).await.status, 204);
     enqueue(&rig, "jobs.probe", "{}").await;
     counts(&rig, "jobs.probe", "ready", 1).await;
@@ -234,10 +234,10 @@ async fn queues_are_listed_while_a_shard_does_not_answer() {
 
     let silent = shards.iter().filter(|it| **it == away).count();
     let queues = get(&rig, "queues").await;
-    let probe = queues["queues"].as_array().unwrap().iter().find(|it| it["queue"] == "jobs.probe");
+    let probe = queues["items"].as_array().unwrap().iter().find(|it| it["queue"] == "jobs.probe");
     assert_eq!(probe.unwrap()["silent_partitions"], silent, "{queues}");
     let running = get(&rig, "queues/jobs.probe/jobs?of=running").await;
-    assert_eq!(running, json!({ "jobs": [], "next": null, "silent_partitions": silent }));
+    assert_eq!(running, json!({ "items": [], "next": null, "silent_partitions": silent }));
     assert_eq!(get(&rig, "consumers").await["silent_shards"], json!([away.0]));
 }
 
@@ -250,7 +250,7 @@ async fn operators_work_with_jobs_in_a_browser() {
     enqueue(&rig, "jobs.probe", r#"{"steps": 2000, "step_millis": 100}"#).await;
     counts(&rig, "jobs.probe", "dead", 3).await;
     let position = json!({ "position": 0 });
-    let consumer = "PUT /v1/operator/shards/0/consumers/search";
+    let consumer = "PUT /v2/operator/shards/0/consumers/search";
     assert_eq!(send(&rig, consumer, &position).await.status, 204);
     let Some(found) = browse("jobs.mjs", &[&rig.url(), &rig.operator]).await else { return };
     assert_eq!((&found["errors"], &found["tooWide"]), (&json!([]), &json!(0)), "{found}");

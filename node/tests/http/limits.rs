@@ -26,7 +26,7 @@ async fn limited(rule: &str) -> Rig {
 }
 
 fn log_in(handle: &str, password: &str) -> Ask {
-    ask("POST /v1/sessions").json(json!({ "handle": handle, "password": password }).to_string())
+    ask("POST /v2/sessions").json(json!({ "handle": handle, "password": password }).to_string())
 }
 
 fn number(answer: &Answer, name: &str) -> u64 {
@@ -50,8 +50,8 @@ async fn every_response_tells_how_the_client_stands() {
         ask("GET /livez"),
         ask("GET /nowhere"),
         ask("DELETE /livez"),
-        ask("GET /v1/me"),
-        ask("GET /v1/operator/limits"),
+        ask("GET /v2/me"),
+        ask("GET /v2/operator/limits"),
         ask("GET /connection/websocket"),
         log_in("nobody", "wrong password"),
     ];
@@ -87,24 +87,24 @@ async fn many_passwords_in_a_row_are_refused_and_nobody_else_is() {
 #[tokio::test]
 async fn operators_change_rules_while_a_node_runs() {
     let rig = rig().await;
-    let (set, all) = ("PUT /v1/operator/limits/pages", "GET /v1/operator/limits");
+    let (set, all) = ("PUT /v2/operator/limits/pages", "GET /v2/operator/limits");
     let rule = |mode: &str| {
         let rule =
-            json!({ "limit": 1, "window_seconds": 3600, "routes": ["/v1/me"], "mode": mode });
+            json!({ "limit": 1, "window_seconds": 3600, "routes": ["/v2/me"], "mode": mode });
         ask(set).token(&rig.operator).json(rule.to_string())
     };
     assert_eq!(rig.send(ask(set).json("{\"limit\": 1}")).await.status, 404);
     let wrong = rig.send(ask(set).token(&rig.operator).json("{\"limit\": 0}")).await;
     assert_eq!((wrong.status, &*wrong.code()), (422, "limit_amount"));
 
-    let page = ask("GET /v1/me");
+    let page = ask("GET /v2/me");
     assert_eq!(rig.send(rule("enforce")).await.status, 204);
     until(&rig, &page, 429).await;
-    assert_eq!(rig.send(ask("GET /v1/me/")).await.status, 429, "a slash makes no difference");
+    assert_eq!(rig.send(ask("GET /v2/me/")).await.status, 429, "a slash makes no difference");
     assert_eq!(rig.send(rule("dry_run")).await.status, 204);
     until(&rig, &page, 401).await;
     let would_refuse = |list: &Value| {
-        let limits = list["limits"].as_array().expect("a list");
+        let limits = list["items"].as_array().expect("a list");
         let found = limits.iter().find(|it| it["rule"]["name"] == "pages").expect("the rule");
         assert_eq!(found["source"], "operator");
         found["counts"]["would_refuse"].as_u64().expect("a number")
@@ -120,7 +120,7 @@ async fn operators_change_rules_while_a_node_runs() {
 
     assert_eq!(rig.send(rule("enforce")).await.status, 204);
     until(&rig, &page, 429).await;
-    let delete = ask("DELETE /v1/operator/limits/pages").token(&rig.operator);
+    let delete = ask("DELETE /v2/operator/limits/pages").token(&rig.operator);
     assert_eq!(rig.send(delete.clone()).await.status, 204);
     until(&rig, &page, 401).await;
     assert_eq!(rig.send(delete).await.code(), "limit_unknown");
@@ -131,26 +131,26 @@ async fn no_rule_counts_nothing_or_locks_the_operator_out() {
     let rig = limited("name = \"all\"\nlimit = 1\nwindow_seconds = 3600").await;
     let set = |route: &str, by: &str| {
         let rule = json!({ "limit": 1, "routes": [route], "by": [by] });
-        rig.send(ask("PUT /v1/operator/limits/a").token(&rig.operator).json(rule.to_string()))
+        rig.send(ask("PUT /v2/operator/limits/a").token(&rig.operator).json(rule.to_string()))
     };
     for (route, by, advice) in [
-        ("POST /v1/post", "address", "`POST /v1/posts`"),
-        ("GET /v1/tags/spam/posts", "address", "`GET /v1/tags/{tag}/posts`"),
+        ("POST /v2/post", "address", "`POST /v2/posts`"),
+        ("GET /v2/tags/spam/posts", "address", "`GET /v2/tags/{tag}/posts`"),
         ("/v2/users/7/*", "address", "`/v2/users/{user}/*`"),
-        ("/v1/operator/limits", "address", "never limited"),
-        ("POST /v1/posts", "handle", "`by`"),
+        ("/v2/operator/limits", "address", "never limited"),
+        ("POST /v2/posts", "handle", "`by`"),
     ] {
         let answer = set(route, by).await;
         assert!(answer.status == 422 && answer.field("detail").contains(advice), "{answer:?}");
     }
-    for route in ["POST /v2/posts", "/v1/users/{user}/*", "/bucket/*", "POST /redis"] {
+    for route in ["POST /v2/posts", "/v2/users/{user}/*", "/bucket/*", "POST /redis"] {
         assert_eq!(set(route, "account").await.status, 204, "{route}");
     }
-    let logins = json!({ "limit": 9, "by": ["handle", "address"], "routes": ["POST /v1/reset-links/redemption"] });
+    let logins = json!({ "limit": 9, "by": ["handle", "address"], "routes": ["POST /v2/reset-links/redemption"] });
     let changed =
-        ask("PUT /v1/operator/limits/logins").token(&rig.operator).json(logins.to_string());
+        ask("PUT /v2/operator/limits/logins").token(&rig.operator).json(logins.to_string());
     assert_eq!(rig.send(changed).await.status, 204, "a default rule can be changed");
-    until(&rig, &ask("GET /v1/me"), 429).await;
+    until(&rig, &ask("GET /v2/me"), 429).await;
     for path in
         ["console", "console/limits", "assets/a.js", "v2/openapi.json", "v2/operator/whoami"]
     {
@@ -160,11 +160,11 @@ async fn no_rule_counts_nothing_or_locks_the_operator_out() {
 
 #[tokio::test]
 async fn lines_and_commands_over_sockets_count_like_requests() {
-    let rule = "name = \"counts\"\nlimit = 3\nby = [\"account\"]\nroutes = [\"POST /v1/test/*\"]";
+    let rule = "name = \"counts\"\nlimit = 3\nby = [\"account\"]\nroutes = [\"POST /v2/test/*\"]";
     let rig = limited(rule).await;
     let (alice, benno) = (rig.register("alice").await, rig.register("benno").await);
     let lines = "{\"what\": \"a\"}\n".repeat(4);
-    let bulk = ask("POST /v1/test/count").token(&alice.token);
+    let bulk = ask("POST /v2/test/count").token(&alice.token);
     let bulk = bulk.header("Content-Type: application/x-ndjson").bytes(&lines);
     let answer = rig.send(bulk).await;
     let refused = answer.text().matches("\"too_many_requests\"").count();
@@ -186,9 +186,9 @@ async fn lines_and_commands_over_sockets_count_like_requests() {
 #[tokio::test]
 async fn requests_are_held_back_and_counted_while_they_run() {
     let rule = "name = \"slow\"\nalgorithm = \"leaky_bucket\"\nlimit = 1\nwindow_seconds = 1\n\
-        burst = 2\nroutes = [\"/v1/me\"]";
+        burst = 2\nroutes = [\"/v2/me\"]";
     let rig = limited(rule).await;
-    let (begin, page) = (Instant::now(), ask("GET /v1/me"));
+    let (begin, page) = (Instant::now(), ask("GET /v2/me"));
     let send = || rig.send(page.clone());
     let answers = tokio::join!(send(), send(), send(), send());
     let answers = [answers.0, answers.1, answers.2, answers.3].map(|it| it.status);
@@ -197,27 +197,13 @@ async fn requests_are_held_back_and_counted_while_they_run() {
     assert!(begin.elapsed() >= Duration::from_millis(1_990), "{:?}", begin.elapsed());
 
     let rule = "name = \"one\"\nalgorithm = \"parallel\"\nlimit = 1\nby = [\"address\"]\n\
-        routes = [\"POST /v1/test/sleep\"]";
+        routes = [\"POST /v2/test/sleep\"]";
     let config = config::Config { request_timeout: Duration::from_secs(2), ..quick() };
     let rig = Rig::start(&config.with_table("limits", rule)).await;
     let alice = rig.register_with_retries("alice").await;
-    let sleeping = || ask("POST /v1/test/sleep").token(&alice.token).json("{\"counts\": false}");
+    let sleeping = || ask("POST /v2/test/sleep").token(&alice.token).json("{\"counts\": false}");
     let (first, second) = tokio::join!(rig.send(sleeping()), rig.send(sleeping()));
     let statuses = (first.status, second.status);
     assert!(matches!(statuses, (504, 429) | (429, 504)), "{statuses:?}");
     assert_eq!(rig.send(sleeping()).await.status, 504, "the first one has ended");
-}
-
-#[tokio::test]
-async fn a_rule_counts_a_route_under_all_its_names() {
-    let names = ["POST /v2/posts", "POST /v1/me/feed", "POST /v1/posts"];
-    for named in &names[..2] {
-        let rule = "name = \"posts\"\nlimit = 3\nwindow_seconds = 3600\nby = [\"account\"]";
-        let rig = limited(&format!("{rule}\nroutes = [\"{named}\"]")).await;
-        let ann = rig.register("ann").await;
-        for (line, status) in names.iter().cycle().zip([201, 201, 201, 429]) {
-            let answer = rig.send(ask(line).token(&ann.token).json(r#"{"body":"a"}"#)).await;
-            assert_eq!(answer.status, status, "{named}: {line}");
-        }
-    }
 }

@@ -19,7 +19,7 @@ async fn http2_is_spoken_without_tls() {
     let (url, bearer) = (rig.url(), format!("Authorization: Bearer {token}"));
     let post = json!({ "body": "hello" }).to_string();
     let answer =
-        curl(&[HTTP2, "--header", &bearer, "--json", &post, &format!("{url}/v1/me/feed")]).await;
+        curl(&[HTTP2, "--header", &bearer, "--json", &post, &format!("{url}/v2/me/feed")]).await;
     assert!(answer.starts_with("HTTP/2 201") && answer.contains("x-request-id"), "{answer}");
 
     // Longer than the windows of a stream and of its connection.
@@ -85,7 +85,7 @@ async fn both_versions_of_tls_carry_both_versions_of_http() {
 async fn long_answers_to_get_are_compressed_for_clients_that_accept_it() {
     let rig = rig().await;
     let (url, text) = (rig.url(), "a".repeat(2_000));
-    for path in [format!("/v1/test/echo/1?text={text}"), "/openapi.json".to_owned()] {
+    for path in [format!("/v2/test/echo/1?text={text}"), "/openapi.json".to_owned()] {
         let plain = rig.send(ask(&format!("GET {path}"))).await;
         assert_eq!(
             (plain.header("content-encoding"), plain.header("vary")),
@@ -96,7 +96,7 @@ async fn long_answers_to_get_are_compressed_for_clients_that_accept_it() {
         assert!(head.contains("content-encoding: gzip") && body == plain.text(), "{head}");
     }
     let long = json!({ "text": text }).to_string();
-    for asked in [ask("GET /v1/test/echo/1?text=short"), ask("PUT /v1/test/echo/1").json(long)] {
+    for asked in [ask("GET /v2/test/echo/1?text=short"), ask("PUT /v2/test/echo/1").json(long)] {
         let answer = rig.send(asked.header("Accept-Encoding: gzip")).await;
         assert_eq!((answer.status, answer.header("content-encoding")), (200, None));
     }

@@ -23,7 +23,7 @@ async fn refused(rig: &Rig, user: &User, line: &str, body: &Value) -> (u16, Stri
 }
 
 async fn publish(rig: &Rig, user: &User, body: &str) -> String {
-    let answer = send(rig, user, "POST /v1/me/feed", &json!({ "body": body })).await;
+    let answer = send(rig, user, "POST /v2/posts", &json!({ "body": body })).await;
     assert_eq!(answer.status, 201, "{answer:?}");
     answer.field("post")
 }
@@ -45,19 +45,19 @@ async fn shows(rig: &Rig, user: &User, path: &str, expected: &[&str]) -> Value {
 async fn muted_users_leave_the_feed_and_come_back_whole() {
     let rig = rig().await;
     let (ann, bob) = (rig.register("ann").await, rig.register("bob").await);
-    done(&rig, &bob, &format!("PUT /v1/me/following/{}", ann.id), &json!({})).await;
+    done(&rig, &bob, &format!("PUT /v2/me/following/{}", ann.id), &json!({})).await;
     publish(&rig, &ann, "before").await;
-    shows(&rig, &bob, "/v1/me/feed", &["before"]).await;
+    shows(&rig, &bob, "/v2/me/feed", &["before"]).await;
 
-    done(&rig, &bob, &format!("PUT /v1/me/mutes/{}", ann.id), &json!({})).await;
-    shows(&rig, &bob, "/v1/me/feed", &[]).await;
+    done(&rig, &bob, &format!("PUT /v2/me/mutes/{}", ann.id), &json!({})).await;
+    shows(&rig, &bob, "/v2/me/feed", &[]).await;
     publish(&rig, &ann, "meanwhile").await;
     publish(&rig, &bob, "own").await;
-    shows(&rig, &bob, "/v1/me/feed", &["own"]).await;
+    shows(&rig, &bob, "/v2/me/feed", &["own"]).await;
 
-    done(&rig, &bob, &format!("DELETE /v1/me/mutes/{}", ann.id), &Value::Null).await;
+    done(&rig, &bob, &format!("DELETE /v2/me/mutes/{}", ann.id), &Value::Null).await;
     publish(&rig, &ann, "after").await;
-    shows(&rig, &bob, "/v1/me/feed", &["after", "own", "meanwhile", "before"]).await;
+    shows(&rig, &bob, "/v2/me/feed", &["after", "own", "meanwhile", "before"]).await;
 }
 
 #[tokio::test]
@@ -65,11 +65,11 @@ async fn lists_show_their_members() {
     let rig = rig().await;
     let (ann, bob) = (rig.register("ann").await, rig.register("bob").await);
     let cho = rig.register("cho").await;
-    let blank = refused(&rig, &ann, "POST /v1/me/lists", &json!({ "name": " " })).await;
+    let blank = refused(&rig, &ann, "POST /v2/me/lists", &json!({ "name": " " })).await;
     assert_eq!(blank, (422, "list_name_blank".to_owned()));
-    let answer = send(&rig, &ann, "POST /v1/me/lists", &json!({ "name": "Friends" })).await;
+    let answer = send(&rig, &ann, "POST /v2/me/lists", &json!({ "name": "Friends" })).await;
     assert_eq!(answer.status, 201, "{answer:?}");
-    let list = format!("/v1/me/lists/{}", answer.field("list"));
+    let list = format!("/v2/me/lists/{}", answer.field("list"));
     let member = |user: &User| format!("{list}/members/{}", user.id);
     for user in [&bob, &cho] {
         done(&rig, &ann, &format!("PUT {}", member(user)), &json!({})).await;
@@ -85,19 +85,19 @@ async fn lists_show_their_members() {
     let next = first["next"].as_str().expect("more follows");
     shows(&rig, &ann, &format!("{feed}?limit=2&cursor={next}"), &["1"]).await;
     let wrong = refused(&rig, &ann, &format!("GET {feed}?cursor=x"), &Value::Null).await;
-    assert_eq!(wrong, (422, "cursor_invalid".to_owned()));
+    assert_eq!(wrong, (422, "invalid_input".to_owned()));
 
     let members = send(&rig, &ann, &format!("GET {list}/members"), &Value::Null).await.json();
-    assert_eq!(members["users"].as_array().map(Vec::len), Some(2), "{members}");
+    assert_eq!(members["items"].as_array().map(Vec::len), Some(2), "{members}");
     done(&rig, &ann, &format!("PUT {list}"), &json!({ "name": "Family" })).await;
-    let lists = send(&rig, &ann, "GET /v1/me/lists", &Value::Null).await.json();
-    let shown = &lists["lists"][0];
+    let lists = send(&rig, &ann, "GET /v2/me/lists", &Value::Null).await.json();
+    let shown = &lists["items"][0];
     assert_eq!((&shown["name"], &shown["members"]), (&json!("Family"), &json!(2)), "{lists}");
 
     // Nobody else has the list, and a muted member is not shown.
     let foreign = refused(&rig, &bob, &format!("GET {feed}"), &Value::Null).await;
     assert_eq!(foreign, (404, "list_unknown".to_owned()));
-    done(&rig, &ann, &format!("PUT /v1/me/mutes/{}", bob.id), &json!({})).await;
+    done(&rig, &ann, &format!("PUT /v2/me/mutes/{}", bob.id), &json!({})).await;
     shows(&rig, &ann, &feed, &["2"]).await;
     done(&rig, &ann, &format!("DELETE {}", member(&cho)), &Value::Null).await;
     shows(&rig, &ann, &feed, &[]).await;
@@ -110,13 +110,13 @@ async fn lists_show_their_members() {
 async fn a_ranked_page_begins_with_what_people_like() {
     let rig = rig().await;
     let (ann, bob) = (rig.register("ann").await, rig.register("bob").await);
-    done(&rig, &bob, &format!("PUT /v1/me/following/{}", ann.id), &json!({})).await;
+    done(&rig, &bob, &format!("PUT /v2/me/following/{}", ann.id), &json!({})).await;
     let liked = publish(&rig, &ann, "liked").await;
     publish(&rig, &bob, "later").await;
-    let like = format!("PUT /v1/users/{}/posts/{liked}/reactions/like", ann.id);
+    let like = format!("PUT /v2/users/{}/posts/{liked}/reactions/like", ann.id);
     done(&rig, &bob, &like, &json!({})).await;
-    let page = shows(&rig, &bob, "/v1/me/feed?order=ranked", &["liked", "later"]).await;
+    let page = shows(&rig, &bob, "/v2/me/feed?order=ranked", &["liked", "later"]).await;
     assert_eq!(page["items"][0]["engagement"]["is_liked"], true, "{page}");
-    shows(&rig, &bob, "/v1/me/feed", &["later", "liked"]).await;
-    assert_eq!(refused(&rig, &bob, "GET /v1/me/feed?order=best", &Value::Null).await.0, 422);
+    shows(&rig, &bob, "/v2/me/feed", &["later", "liked"]).await;
+    assert_eq!(refused(&rig, &bob, "GET /v2/me/feed?order=best", &Value::Null).await.0, 422);
 }

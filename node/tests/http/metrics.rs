@@ -17,8 +17,8 @@ async fn figures_are_for_operators() {
     assert_eq!(answer.header("content-type"), Some("text/plain; version=0.0.4; charset=utf-8"));
     let text = answer.text();
     let lines = [
-        "roost_requests_total{route=\"Register\",status=\"201\"} 1",
-        "roost_request_seconds_count{route=\"Register\"} 1",
+        "roost_requests_total{route=\"RegisterAccount\",status=\"201\"} 1",
+        "roost_request_seconds_count{route=\"RegisterAccount\"} 1",
         "roost_shard_serving{shard=\"0\"} 1",
         "roost_copy_leads{shard=\"meta\"} 1",
         "roost_storage_full 0",
@@ -41,7 +41,7 @@ async fn promtool_finds_nothing_wrong_with_them() {
     let Some(promtool) = tool("ROOST_TEST_PROMTOOL") else { return };
     let rig = rig().await;
     rig.register("alice").await;
-    let consumer = ask("PUT /v1/operator/shards/0/consumers/search").json("{\"position\": 0}");
+    let consumer = ask("PUT /v2/operator/shards/0/consumers/search").json("{\"position\": 0}");
     assert_eq!(rig.send(consumer.token(&rig.operator)).await.status, 204);
     let answer = rig.send(ask("GET /metrics").token(&rig.operator)).await;
     let mut check = Command::new(promtool);

@@ -68,11 +68,11 @@ fn made_up() -> Service {
             let notice = Notice { excerpt, link, ..Notice::new("poll_closed", "7") };
             vec![(InboxId(it.owner), Notify { notice })]
         })
-        .route(Route::command::<ClosePoll>(Method::Post, "/v1/test/polls", Of::Caller))
+        .route(Route::command::<ClosePoll>(Method::Post, "/v2/test/polls", Of::Caller))
 }
 
 async fn get(rig: &Rig, user: &User, path: &str) -> Value {
-    let path = format!("GET /v1/me/notifications{path}");
+    let path = format!("GET /v2/me/notifications{path}");
     rig.send(ask(&path).token(&user.token)).await.json()
 }
 
@@ -86,7 +86,7 @@ async fn unread(rig: &Rig, user: &User, count: u64) -> Value {
 
 async fn add(rig: &Rig, user: &User, address: Value) -> Answer {
     let body = json!({ "address": address }).to_string();
-    rig.send(ask("POST /v1/me/notifications/targets").token(&user.token).json(body)).await
+    rig.send(ask("POST /v2/me/notifications/targets").token(&user.token).json(body)).await
 }
 
 #[tokio::test]
@@ -94,10 +94,10 @@ async fn any_service_notifies_users() {
     let rig = Rig::serving(&quick(), vec![made_up()]).await;
     let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
     for _ in 0..2 {
-        let closed = rig.send(ask("POST /v1/test/polls").token(&ann.token)).await;
+        let closed = rig.send(ask("POST /v2/test/polls").token(&ann.token)).await;
         assert_eq!(closed.status, 204, "{closed:?}");
     }
-    let follow = format!("PUT /v1/me/following/{}", ann.id);
+    let follow = format!("PUT /v2/me/following/{}", ann.id);
     assert_eq!(rig.send(ask(&follow).token(&ben.token)).await.status, 204);
 
     let page = unread(&rig, &ann, 2).await;
@@ -116,13 +116,13 @@ async fn any_service_notifies_users() {
     .await;
 
     let one = poll["notification"].as_str().expect("an id");
-    let read = ask(&format!("PUT /v1/me/notifications/{one}/read")).token(&ann.token);
+    let read = ask(&format!("PUT /v2/me/notifications/{one}/read")).token(&ann.token);
     assert_eq!(rig.send(read).await.status, 204);
     assert_eq!(get(&rig, &ann, "").await["unread"], 1);
-    let all = ask("PUT /v1/me/notifications/read").token(&ann.token);
+    let all = ask("PUT /v2/me/notifications/read").token(&ann.token);
     assert_eq!(rig.send(all).await.status, 204);
     assert_eq!(get(&rig, &ann, "").await["unseen"], 0);
-    let archive = ask(&format!("DELETE /v1/me/notifications/{one}")).token(&ann.token);
+    let archive = ask(&format!("DELETE /v2/me/notifications/{one}")).token(&ann.token);
     assert_eq!(rig.send(archive.clone()).await.status, 204);
     assert_eq!(rig.send(archive).await.code(), "notification_unknown");
     rig.stop().await;
@@ -148,10 +148,10 @@ async fn the_channel_and_its_history_follow_a_deleted_mention() {
     assert!(socket.hear().await["subscribe"].is_object());
 
     let post = json!({ "body": "Oops @ann", "visibility": "mentioned" }).to_string();
-    let post = rig.send(ask("POST /v1/me/feed").token(&ben.token).json(post)).await.json();
+    let post = rig.send(ask("POST /v2/posts").token(&ben.token).json(post)).await.json();
     let changed = pushed(&mut socket, "changed").await;
     assert_eq!(changed["excerpt"], "Oops @ann");
-    let delete = format!("DELETE /v1/me/posts/{}", post["post"].as_str().expect("an id"));
+    let delete = format!("DELETE /v2/posts/{}", post["post"].as_str().expect("an id"));
     assert_eq!(rig.send(ask(&delete).token(&ben.token)).await.status, 204);
     assert_eq!(pushed(&mut socket, "archived").await, changed["notification"]);
     assert_eq!(pushed(&mut socket, "counts").await["unread"], 0);
@@ -189,18 +189,17 @@ async fn devices_and_addresses_are_checked() {
         (&json!("Ann@example.org"), &json!(false))
     );
     let code = format!(
-        "POST /v1/me/notifications/targets/{}/code",
+        "POST /v2/me/notifications/targets/{}/code",
         added["target"].as_str().expect("an id")
     );
     let tried = rig.send(ask(&code).token(&ann.token).json("{\"code\": \"x\"}")).await;
     assert_eq!(tried.code(), "notification_code_wrong");
-    assert_eq!(get(&rig, &ann, "/targets").await["targets"].as_array().expect("a list").len(), 2);
+    assert_eq!(get(&rig, &ann, "/targets").await["items"].as_array().expect("a list").len(), 2);
     rig.stop().await;
 }
 
-#[tokio::test]
-async fn one_click_ends_mails_and_a_look_does_not() {
-    let rig = rig().await;
+/// Registers a user with the address `ann@example.org`, and returns the token that her mails would have.
+pub(crate) async fn unsubscribe_token(rig: &Rig) -> UnsubscribeToken {
     let ann = rig.register("ann").await;
     let (user, secret) = (UserId(ann.id.parse().expect("an id")), Secret([7; 32]));
     let address = Address::Mail { address: "ann@example.org".to_owned() };
@@ -212,8 +211,14 @@ async fn one_click_ends_mails_and_a_look_does_not() {
     let answer = rig.client.command(Caller::Operator, None, request).await;
     assert!(matches!(answer, Answered::Outcome(Outcome::Reply(_))), "{answer:?}");
 
-    let token = UnsubscribeToken { user, target, secret };
-    let path = format!("/v1/notifications/unsubscribe/{token}");
+    UnsubscribeToken { user, target, secret }
+}
+
+#[tokio::test]
+async fn one_click_ends_mails_and_a_look_does_not() {
+    let rig = rig().await;
+    let token = unsubscribe_token(&rig).await;
+    let path = format!("/v2/notifications/unsubscribe/{token}");
     let page = rig.send(ask(&format!("GET {path}"))).await;
     assert_eq!(page.header("content-type"), Some("text/html"), "{page:?}");
     assert!(page.text().contains("ann@example.org"), "{page:?}");

@@ -37,7 +37,7 @@ async fn run(mut command: Command) -> String {
 }
 
 pub(crate) async fn create_key(rig: &Rig, token: &str, body: Value) -> [String; 2] {
-    let asked = ask("POST /v1/me/access-keys").token(token).json(body.to_string());
+    let asked = ask("POST /v2/me/access-keys").token(token).json(body.to_string());
     let created = rig.send(asked).await;
     assert_eq!(created.status, 201, "{created:?}");
     ["access_key_id", "secret_access_key"]
@@ -172,15 +172,15 @@ async fn usage_and_keys_are_shown() {
     let token = rig.register("ann").await.token;
     let [id, secret] = create_key(&rig, &token, json!({"label": "laptop"})).await;
     assert_eq!(secret.len(), 64);
-    let keys = rig.send(ask("GET /v1/me/access-keys").token(&token)).await.json();
-    assert_eq!(keys["access_keys"][0]["access_key_id"], json!(id));
-    assert!(keys["access_keys"][0].get("secret").is_none());
-    let usage = rig.send(ask("GET /v1/me/storage").token(&token)).await.json();
+    let keys = rig.send(ask("GET /v2/me/access-keys").token(&token)).await.json();
+    assert_eq!(keys["items"][0]["access_key_id"], json!(id));
+    assert!(keys["items"][0].get("secret").is_none());
+    let usage = rig.send(ask("GET /v2/me/storage").token(&token)).await.json();
     assert_eq!(usage, json!({"used_bytes": 0, "quota_bytes": 10_737_418_240_u64, "objects": 0}));
-    let path = format!("DELETE /v1/me/access-keys/{id}");
+    let path = format!("DELETE /v2/me/access-keys/{id}");
     assert_eq!(rig.send(ask(&path).token(&token)).await.status, 204);
-    let keys = rig.send(ask("GET /v1/me/access-keys").token(&token)).await.json();
-    assert_eq!(keys, json!({"access_keys": []}));
+    let keys = rig.send(ask("GET /v2/me/access-keys").token(&token)).await.json();
+    assert_eq!(keys, json!({"items": [], "next": null}));
 }
 
 #[tokio::test]

@@ -11,35 +11,34 @@ use serde_json::{Value, json};
 
 /// Routes that answer with one thing, which has arrays among its fields.
 const NO_LISTS: &[&str] = &[
-    "/v1/conversations/{conversation}/messages/{seq}",
-    "/v1/me/links/{code}/visits",
-    "/v1/me/notifications/preferences",
-    "/v1/me/profile",
-    "/v1/me/schedule-preview",
-    "/v1/me/schedules/{name}",
-    "/v1/operator/application",
-    "/v1/operator/backups",
-    "/v1/operator/blob-store/location",
-    "/v1/operator/flags/{key}",
-    "/v1/operator/functions/{name}/calls",
-    "/v1/operator/hot",
-    "/v1/operator/restores",
-    "/v1/operator/schedule-preview",
-    "/v1/operator/schedules/{name}",
-    "/v1/operator/search",
-    "/v1/operator/service-map",
-    "/v1/operator/shards/{shard}/placement",
-    "/v1/operator/store-ports",
-    "/v1/operator/traces/{trace}",
-    "/v1/operator/upstreams/{name}/health",
-    "/v1/operator/webhooks/{name}/deliveries/{delivery}",
-    "/v1/operator/whoami",
-    "/v1/polls/{poll}",
-    "/v1/posts/{post}",
-    "/v1/site",
-    "/v1/users/{user}",
-    "/v1/users/{user}/posts/{post}",
-    "/v1/videos/{video}",
+    "/v2/conversations/{conversation}/messages/{seq}",
+    "/v2/me/links/{code}/visits",
+    "/v2/me/notifications/preferences",
+    "/v2/me/profile",
+    "/v2/me/schedule-preview",
+    "/v2/me/schedules/{name}",
+    "/v2/operator/application",
+    "/v2/operator/backups",
+    "/v2/operator/blob-store/location",
+    "/v2/operator/flags/{key}",
+    "/v2/operator/functions/{name}/calls",
+    "/v2/operator/hot",
+    "/v2/operator/restores",
+    "/v2/operator/schedule-preview",
+    "/v2/operator/schedules/{name}",
+    "/v2/operator/search",
+    "/v2/operator/service-map",
+    "/v2/operator/shards/{shard}/placement",
+    "/v2/operator/store-ports",
+    "/v2/operator/traces/{trace}",
+    "/v2/operator/upstreams/{name}/health",
+    "/v2/operator/webhooks/{name}/deliveries/{delivery}",
+    "/v2/operator/whoami",
+    "/v2/polls/{poll}",
+    "/v2/posts/{post}",
+    "/v2/site",
+    "/v2/users/{user}",
+    "/v2/videos/{video}",
 ];
 
 /// Every reference in a document.
@@ -74,22 +73,21 @@ async fn every_route_is_described() {
         let success = [route.success.to_string(), "204".to_owned(), "302".to_owned()];
         assert!(success.iter().any(|it| responses.contains_key(it)), "{route:?}");
         for class in &route.problems {
-            let description = responses[&class.status.to_string()]["description"].as_str();
-            let code = format!("`{}`", class.code);
-            assert!(description.is_some_and(|it| it.contains(&code)), "{route:?} {}", class.code);
+            let effect = &operation["x-problems"][class.status.to_string()][class.code];
+            assert!(effect.is_string(), "{route:?} {}", class.code);
         }
         let parameters = operation["parameters"].as_array().expect("there are parameters");
         let is_paged = parameters.iter().any(|it| it["name"] == "cursor" || it["name"] == "limit");
         assert!(!is_paged || route.form == ReplyForm::Json, "{route:?}");
         let reads_crawls = route.method == Method::Get && route.path.contains("/crawls");
-        assert!(!(reads_crawls && responses.contains_key("409")), "{route:?}");
+        assert!(!(reads_crawls && operation["x-problems"]["409"].is_object()), "{route:?}");
         for part in route.parts() {
             let is_part = |it: &&Value| it["name"] == part && it["in"] == "path";
             assert!(parameters.iter().any(|it| is_part(&it)), "{route:?} {part}");
         }
     }
     let pages = ["/", "/console", "/docs", "/livez", "/readyz", "/openapi.json", "/metrics"];
-    let lists = ["/v1/operator/consumers", "/v1/operator/nodes", "/v1/operator/shards"];
+    let lists = ["/v2/operator/consumers", "/v2/operator/nodes", "/v2/operator/shards"];
     for path in pages.into_iter().chain(lists) {
         assert!(document["paths"][path]["get"].is_object(), "{path}");
     }
@@ -149,11 +147,11 @@ async fn every_list_takes_limit_and_cursor_and_answers_with_next() {
 }
 
 /// All items of a list, read in pages of two.
-async fn in_pages(rig: &Rig, path: &str, token: &str, field: &str) -> Vec<Value> {
+async fn in_pages(rig: &Rig, path: &str, token: &str) -> Vec<Value> {
     let (mut items, mut cursor) = (Vec::new(), String::new());
     loop {
         let page = rig.send(ask(&format!("GET {path}?limit=2{cursor}")).token(token)).await.json();
-        let found = page[field].as_array().unwrap_or_else(|| panic!("{path}: {page}"));
+        let found = page["items"].as_array().unwrap_or_else(|| panic!("{path}: {page}"));
         assert!(found.len() <= 2, "{path}: {page}");
         items.extend_from_slice(found);
         if page["next"].is_null() {
@@ -170,30 +168,30 @@ async fn pages_have_what_a_list_has_without_a_limit() {
     for number in 0..21 {
         let list = json!({ "name": format!("list {number}") }).to_string();
         assert_eq!(
-            rig.send(ask("POST /v1/me/lists").token(&alice.token).json(list)).await.status,
+            rig.send(ask("POST /v2/me/lists").token(&alice.token).json(list)).await.status,
             201
         );
         let post = json!({ "body": format!("post {number}") }).to_string();
         assert_eq!(
-            rig.send(ask("POST /v1/me/feed").token(&alice.token).json(post)).await.status,
+            rig.send(ask("POST /v2/posts").token(&alice.token).json(post)).await.status,
             201
         );
     }
     let mut cases = vec![
-        ("/v1/me/lists".to_owned(), &alice.token, "lists", "list"),
-        ("/v1/me/export".to_owned(), &alice.token, "items", "kind"),
-        ("/v1/operator/shards".to_owned(), &rig.operator, "shards", "shard"),
+        ("/v2/me/lists".to_owned(), &alice.token, "list"),
+        ("/v2/me/export".to_owned(), &alice.token, "kind"),
+        ("/v2/operator/shards".to_owned(), &rig.operator, "shard"),
     ];
-    let events = |shard| format!("/v1/operator/shards/{shard}/events");
-    cases.extend((0..4).map(|shard| (events(shard), &rig.operator, "events", "offset")));
+    let events = |shard| format!("/v2/operator/shards/{shard}/events");
+    cases.extend((0..4).map(|shard| (events(shard), &rig.operator, "offset")));
     let mut counts = Vec::new();
-    for (path, token, field, key) in cases {
+    for (path, token, key) in cases {
         let keys = |items: &[Value]| items.iter().map(|it| it[key].clone()).collect::<Vec<_>>();
         let whole = rig.send(ask(&format!("GET {path}")).token(token)).await.json();
-        let whole = keys(whole[field].as_array().expect("a list"));
+        let whole = keys(whole["items"].as_array().expect("a list"));
         assert!(!whole.contains(&Value::Null), "{path} has no {key}");
         // More events may have come.
-        assert!(keys(&in_pages(&rig, &path, token, field).await).starts_with(&whole), "{path}");
+        assert!(keys(&in_pages(&rig, &path, token).await).starts_with(&whole), "{path}");
         counts.push(whole.len());
     }
     assert!(counts[0] == 21 && counts[1] > 42 && counts[2] == 5, "{counts:?}");
@@ -208,20 +206,20 @@ async fn times_have_any_form_and_an_error_names_its_field() {
     let post = |path: &str, body: Value| {
         ask(&format!("POST {path}")).token(&alice.token).json(body.to_string())
     };
-    let made = rig.send(post("/v1/me/links", link("2100-01-01T09:00:00+09:00"))).await;
+    let made = rig.send(post("/v2/me/links", link("2100-01-01T09:00:00+09:00"))).await;
     assert_eq!(made.field("expires_at"), "2100-01-01T00:00:00.000000Z");
     let get = |path: &str, token: &str| ask(&format!("GET {path}")).token(token);
     let links = json!({ "links": [link("2100-01-01T00:00:00Z"), link("2100-01-01")] });
     let cases = [
-        (post("/v1/me/links", link("tomorrow")), "\"expires_at\""),
-        (post("/v1/me/links", json!({})), "`url`"),
-        (post("/v1/me/links/batch", links), "\"links[1].expires_at\""),
-        (post("/v1/me/links/batch", json!({ "links": [{}] })), "\"links[0]\""),
-        (get("/v1/me/feed?order=oldest", &alice.token), "\"order\""),
-        (get("/v1/me/feed?limit=101", &alice.token), "\"limit\""),
-        (get("/v1/me/sessions?limit=0", &alice.token), "\"limit\""),
-        (get("/v1/me/sessions?cursor=1", &alice.token), "\"cursor\""),
-        (get("/v1/operator/nodes?limit=many", &rig.operator), "\"limit\""),
+        (post("/v2/me/links", link("tomorrow")), "\"expires_at\""),
+        (post("/v2/me/links", json!({})), "`url`"),
+        (post("/v2/me/links/batch", links), "\"links[1].expires_at\""),
+        (post("/v2/me/links/batch", json!({ "links": [{}] })), "\"links[0]\""),
+        (get("/v2/me/feed?order=oldest", &alice.token), "\"order\""),
+        (get("/v2/me/feed?limit=101", &alice.token), "\"limit\""),
+        (get("/v2/me/sessions?limit=0", &alice.token), "\"limit\""),
+        (get("/v2/me/sessions?cursor=1", &alice.token), "\"cursor\""),
+        (get("/v2/operator/nodes?limit=many", &rig.operator), "\"limit\""),
     ];
     for (request, field) in cases {
         let answer = rig.send(request).await;
@@ -264,13 +262,7 @@ async fn every_channel_is_described() {
 
 #[tokio::test]
 async fn the_document_is_well_formed() {
-    let rig = rig().await;
-    for request in ["GET /openapi.json", "GET /v2/openapi.json"] {
-        check_form(&rig.send(ask(request)).await.json());
-    }
-}
-
-fn check_form(document: &Value) {
+    let document = document().await;
     assert_eq!(document["openapi"], "3.1.0");
     let text = document.to_string();
     for (name, _) in text.split("[`").skip(1).filter_map(|it| it.split_once("`]")) {
@@ -278,7 +270,7 @@ fn check_form(document: &Value) {
     }
     assert!(text.contains("At most 100, by name."), "a limit is shown as its value");
     let mut found = BTreeSet::new();
-    references(document, &mut found);
+    references(&document, &mut found);
     assert!(found.contains("#/components/schemas/Problem"));
     for reference in found {
         let pointer = reference.strip_prefix('#').expect("all is in one document");
@@ -297,16 +289,17 @@ fn check_form(document: &Value) {
 #[tokio::test]
 async fn parameters_and_bodies_have_schemas() {
     let document = document().await;
-    let feed = &document["paths"]["/v1/me/feed"];
+    let feed = &document["paths"]["/v2/me/feed"];
     let limit = feed["get"]["parameters"]
         .as_array()
         .and_then(|it| it.iter().find(|it| it["name"] == "limit"));
     let limit = limit.expect("a page has a limit");
     assert_eq!((&limit["in"], &limit["schema"]["maximum"]), (&"query".into(), &100.into()));
-    let body = &feed["post"]["requestBody"]["content"]["application/json"]["schema"];
+    let body = &document["paths"]["/v2/posts"]["post"]["requestBody"]["content"]["application/json"]
+        ["schema"];
     assert_eq!(body["required"], json!(["body"]));
     assert_eq!(body["additionalProperties"], false);
-    let following = &document["paths"]["/v1/me/following/{user}"]["put"];
+    let following = &document["paths"]["/v2/me/following/{user}"]["put"];
     assert!(following.get("requestBody").is_none(), "{following}");
     assert!(following["responses"]["204"].is_object(), "{following}");
 }

@@ -14,10 +14,10 @@ use tokio::time::timeout;
 async fn a_panic_tells_nothing_and_leaves_the_server_running() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
-    let answer = rig.send(ask("POST /v1/test/crash")).await;
+    let answer = rig.send(ask("POST /v2/test/crash")).await;
     assert_eq!((answer.status, &*answer.code()), (500, "internal"));
     assert!(!answer.text().contains("canary"), "{answer:?}");
-    let answer = rig.send(ask("POST /v1/test/break").token(&alice.token)).await;
+    let answer = rig.send(ask("POST /v2/test/break").token(&alice.token)).await;
     assert_eq!((answer.status, &*answer.code()), (500, "handler_panicked"));
     assert!(!answer.text().contains("canary"), "{answer:?}");
     assert_eq!(rig.send(ask("GET /readyz")).await.status, 200);
@@ -26,7 +26,7 @@ async fn a_panic_tells_nothing_and_leaves_the_server_running() {
 
 #[tokio::test]
 async fn a_loop_ends_at_the_limit_of_steps() {
-    let answer = rig().await.send(ask("POST /v1/test/spin")).await;
+    let answer = rig().await.send(ask("POST /v2/test/spin")).await;
     assert_eq!((answer.status, &*answer.code()), (500, "internal"));
     assert!(answer.field("detail").contains("64 steps"), "{answer:?}");
 }
@@ -37,7 +37,7 @@ async fn a_timeout_says_whether_something_may_have_happened() {
     let rig = Rig::start(&config).await;
     let alice = rig.register_with_retries("alice").await;
     let sleeping = |counts: bool| {
-        ask("POST /v1/test/sleep").token(&alice.token).json(format!("{{\"counts\": {counts}}}"))
+        ask("POST /v2/test/sleep").token(&alice.token).json(format!("{{\"counts\": {counts}}}"))
     };
     let idle = rig.send(sleeping(false)).await;
     assert_eq!((idle.status, &*idle.code()), (504, "timeout"));
@@ -60,7 +60,7 @@ async fn requests_in_flight_end_before_the_server_stops() {
     let mut slow = TcpStream::connect(address).await.expect("the server listens");
     let body = "{\"what\": \"sheep\"}";
     let head = format!(
-        "POST /v1/test/count HTTP/1.1\r\nHost: test\r\nAuthorization: Bearer {}\r\nExpect: 100-continue\r\n\
+        "POST /v2/test/count HTTP/1.1\r\nHost: test\r\nAuthorization: Bearer {}\r\nExpect: 100-continue\r\n\
          Content-Type: application/json\r\nContent-Length: {}\r\n\r\n",
         alice.token,
         body.len()
@@ -88,13 +88,13 @@ async fn a_slash_behind_the_path_leads_to_the_same_route() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
     for path in
-        ["/livez", "/readyz", "/openapi.json", "/v1/me", "/v1/handles/alice", "/v1/test/echo/7"]
+        ["/livez", "/readyz", "/openapi.json", "/v2/me", "/v2/handles/alice", "/v2/test/echo/7"]
     {
         let get = |path: &str| rig.send(ask(&format!("GET {path}")).token(&alice.token));
         let (one, other) = (get(path).await, get(&format!("{path}/")).await);
         assert_eq!((other.status, other.text()), (200, one.text()), "{path}");
     }
-    let answer = rig.send(ask("PATCH /v1/me/")).await;
+    let answer = rig.send(ask("PATCH /v2/me/")).await;
     assert_eq!((answer.status, answer.header("allow")), (405, Some("GET,HEAD")));
 }
 
@@ -114,6 +114,6 @@ async fn pages_need_no_entity() {
     }
     assert_eq!(rig.send(ask("GET /livez")).await.json()["status"], "alive");
     assert_eq!(rig.send(ask("GET /readyz")).await.json()["status"], "ready");
-    let shards = rig.send(ask("GET /v1/operator/shards").token(&rig.operator)).await.json();
-    assert_eq!(shards["shards"].as_array().map(Vec::len), Some(4 + 1), "{shards}");
+    let shards = rig.send(ask("GET /v2/operator/shards").token(&rig.operator)).await.json();
+    assert_eq!(shards["items"].as_array().map(Vec::len), Some(4 + 1), "{shards}");
 }

@@ -16,7 +16,7 @@ const FOR_EVER: &str = "public, max-age=31536000, immutable";
 async fn public_video(rig: &Rig, user: &User) -> serde_json::Value {
     let video = &ended(rig, user, "good").await["video"];
     make_public(rig, user, video).await;
-    rig.send(ask(&format!("GET /v1/videos/{}", video.as_str().expect("an id")))).await.json()
+    rig.send(ask(&format!("GET /v2/videos/{}", video.as_str().expect("an id")))).await.json()
 }
 
 #[tokio::test]
@@ -93,7 +93,7 @@ async fn only_signed_addresses_show_a_video_and_none_when_it_is_deleted() {
         assert_eq!((refused.status, &*refused.code()), (403, "video_address_invalid"), "{line}");
     }
 
-    let deleted = format!("DELETE /v1/me/files/{}", id(&video));
+    let deleted = format!("DELETE /v2/me/files/{}", id(&video));
     assert_eq!(rig.send(ask(&deleted).token(&ann.token)).await.status, 204);
     until("the deleted video is gone", async || fetch(&rig, &line, &[]).await.status == 404).await;
     assert_eq!(other["state"], json!("ready"));

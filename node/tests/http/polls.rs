@@ -12,7 +12,7 @@ async fn a_poll_comes_live_and_closes_by_itself() {
     let (dora, emil) = (rig.register("dora").await, rig.register("emil").await);
     let wanted = |seconds: u32| json!({ "question": "Tea?", "choices": ["yes", "no"], "lasting_seconds": seconds });
     let open = |seconds, key: &str| {
-        let request = ask("POST /v1/polls").token(&dora.token).key(key);
+        let request = ask("POST /v2/polls").token(&dora.token).key(key);
         request.json(wanted(seconds).to_string())
     };
     let opened = rig.send(open(3, "a")).await;
@@ -24,12 +24,12 @@ async fn a_poll_comes_live_and_closes_by_itself() {
     let mut early = Socket::connected(&rig, &emil.token).await;
     early.say(&json!({ "id": 2, "subscribe": { "channel": channel } })).await;
     assert_eq!(early.hear().await["error"]["code"], 103, "he has not voted");
-    let unvoted = rig.send(ask(&format!("GET /v1/polls/{poll}")).token(&emil.token)).await.json();
+    let unvoted = rig.send(ask(&format!("GET /v2/polls/{poll}")).token(&emil.token)).await.json();
     assert_eq!(unvoted["choices"][0], json!({ "text": "yes", "votes": null }));
     let mut socket = Socket::connected(&rig, &dora.token).await;
     socket.say(&json!({ "id": 2, "subscribe": { "channel": channel } })).await;
     assert_eq!(socket.hear().await["id"], 2);
-    let path = format!("POST /v1/polls/{poll}/votes");
+    let path = format!("POST /v2/polls/{poll}/votes");
     let vote =
         |choice: u8| ask(&path).token(&emil.token).json(json!({ "choice": choice }).to_string());
     assert_eq!(rig.send(vote(2)).await.code(), "poll_choice");
@@ -45,12 +45,12 @@ async fn a_poll_comes_live_and_closes_by_itself() {
     assert_eq!(rig.send(late).await.code(), "poll_closed");
     for (reader, chosen) in [(&dora, json!(null)), (&emil, json!(1))] {
         let view =
-            rig.send(ask(&format!("GET /v1/polls/{poll}")).token(&reader.token)).await.json();
+            rig.send(ask(&format!("GET /v2/polls/{poll}")).token(&reader.token)).await.json();
         assert_eq!((&view["is_closed"], &view["choices"][1]["votes"]), (&json!(true), &json!(1)));
         assert_eq!(view["chosen"], chosen, "one's own vote");
     }
-    let mine = rig.send(ask("GET /v1/me/polls").token(&dora.token)).await.json();
-    assert_eq!(mine, json!({ "polls": [poll] }));
+    let mine = rig.send(ask("GET /v2/me/polls").token(&dora.token)).await.json();
+    assert_eq!(mine, json!({ "items": [poll], "next": null }));
 }
 
 #[tokio::test]
@@ -67,13 +67,13 @@ async fn polls_are_refused_with_their_codes() {
         (json!({ "question": "?", "choices": ["a", "b"], "lasting_seconds": 0 }), "poll_lasting"),
     ];
     for (wanted, code) in cases {
-        let request = ask("POST /v1/polls").token(&dora.token).json(wanted.to_string());
+        let request = ask("POST /v2/polls").token(&dora.token).json(wanted.to_string());
         assert_eq!(rig.send(request).await.code(), code);
     }
-    let nothing = "GET /v1/polls/00000000000000000000000001";
+    let nothing = "GET /v2/polls/00000000000000000000000001";
     assert_eq!(rig.send(ask(nothing).token(&dora.token)).await.code(), "poll_unknown");
     let document: Value = rig.send(ask("GET /openapi.json")).await.json();
-    assert_eq!(document["paths"]["/v1/polls"]["post"]["tags"], json!(["polls"]));
+    assert_eq!(document["paths"]["/v2/polls"]["post"]["tags"], json!(["polls"]));
     assert_eq!(
         document["x-channels"]["channels"]["poll"]["audience"],
         "Accounts that the service authorizes, and operators."

@@ -9,7 +9,7 @@ use testkit::TIMEOUT;
 
 use crate::jobs::counts;
 
-const PATH: &str = "/v1/operator/schedules/probe";
+const PATH: &str = "/v2/operator/schedules/probe";
 
 async fn send(rig: &Rig, token: &str, line: &str, body: &Value) -> Answer {
     let request = ask(line).token(token);
@@ -24,7 +24,7 @@ async fn a_schedule_runs_a_job() {
     let put = format!("PUT {PATH}");
     let answer = send(&rig, token, &put, &set("2060-12-31T08:00")).await;
     assert_eq!(answer.status, 200, "{answer:?}");
-    assert_eq!(answer.json()["next"][0]["at"], "2060-12-31T08:00:00.000000Z");
+    assert_eq!(answer.json()["upcoming"][0]["at"], "2060-12-31T08:00:00.000000Z");
 
     let now: Time = answer.field("created_at").parse().expect("a time");
     // On a slow machine a start may be past when it arrives, and is refused.
@@ -37,7 +37,7 @@ async fn a_schedule_runs_a_job() {
     }
     counts(&rig, "jobs.probe", "done", 1).await;
     let read = send(&rig, token, &format!("GET {PATH}"), &Value::Null).await.json();
-    assert_eq!((&read["next"], &read["last_error"]), (&json!([]), &Value::Null), "{read}");
+    assert_eq!((&read["upcoming"], &read["last_error"]), (&json!([]), &Value::Null), "{read}");
     assert_eq!(send(&rig, token, &format!("DELETE {PATH}"), &Value::Null).await.status, 204);
     let gone = send(&rig, token, &format!("GET {PATH}"), &Value::Null).await;
     assert_eq!((gone.status, &*gone.code()), (404, "schedule_unknown"));
@@ -55,19 +55,19 @@ async fn accounts_have_schedules_for_their_own_queues() {
         (json!({ "queue": "reports", "start": "tomorrow" }), 422, "invalid_input"),
     ];
     for (body, status, code) in cases {
-        let answer = send(&rig, token, "PUT /v1/me/schedules/report", &body).await;
+        let answer = send(&rig, token, "PUT /v2/me/schedules/report", &body).await;
         assert_eq!((answer.status, &*answer.code()), (status, code), "{body}");
     }
-    let preview = "GET /v1/me/schedule-preview?start=2060-01-31T08:00&zone=Europe/Berlin";
+    let preview = "GET /v2/me/schedule-preview?start=2060-01-31T08:00&zone=Europe/Berlin";
     let answer = send(&rig, token, &format!("{preview}&rule=FREQ%3DMONTHLY"), &Value::Null).await;
-    let next = answer.json()["next"].clone();
+    let next = answer.json()["upcoming"].clone();
     assert_eq!(
         next[0],
         json!({ "at": "2060-01-31T07:00:00.000000Z", "local": "2060-01-31T08:00:00" })
     );
     assert_eq!(next[1]["local"], "2060-03-31T08:00:00", "{next}");
-    let list = send(&rig, token, "GET /v1/me/schedules", &Value::Null).await;
-    assert_eq!(list.json(), json!({ "schedules": [], "next": null }));
+    let list = send(&rig, token, "GET /v2/me/schedules", &Value::Null).await;
+    assert_eq!(list.json(), json!({ "items": [], "next": null }));
     let hidden = send(&rig, token, &format!("GET {PATH}"), &Value::Null).await;
     assert_eq!(hidden.status, 404, "operators only");
 }
@@ -78,7 +78,7 @@ async fn a_schedule_takes_a_cron_expression_and_a_holiday() {
     let (start, rule, except) = ("2060-12-24T00:00", "30 8 * * *", ["2060-12-25"]);
     let set = json!({ "queue": "jobs.probe", "start": start, "rule": rule, "except": except });
     let view = send(&rig, &rig.operator, &format!("PUT {PATH}"), &set).await.json();
-    let next = [0, 1].map(|it| view["next"][it]["local"].clone());
+    let next = [0, 1].map(|it| view["upcoming"][it]["local"].clone());
     assert_eq!(next, ["2060-12-24T08:30:00", "2060-12-26T08:30:00"], "{view}");
     assert_eq!(view["schedule"]["except"], json!(except));
 }

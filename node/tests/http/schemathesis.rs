@@ -8,13 +8,13 @@ use testkit::{by_day_or_night, folder, tool};
 
 /// Selects the routes that are not the operator's, which answer 404 to others where schemathesis expects 401.
 const USER_ROUTES: [&str; 4] =
-    ["--exclude-tag", "operator", "--exclude-path-regex", "^/v1/operator/"];
+    ["--exclude-tag", "operator", "--exclude-path-regex", "^/v2/operator/"];
 
 /// Selects the operator's reads, and the writes that only store something. Other writes would move shards, limit the
 /// run itself, or have the node connect to generated hosts.
 const OPERATOR_ROUTES: [&str; 2] = [
     "--include-name-regex",
-    "^GET /v1/operator/|/v1/operator/(alert-rules|api-keys|blocked-suggestions|flags|notifications/templates|\
+    "^GET /v2/operator/|/v2/operator/(alert-rules|api-keys|blocked-suggestions|flags|notifications/templates|\
      reserved-handles|schedule-preview|silences)",
 ];
 

@@ -112,7 +112,7 @@ async fn slow_requests_time_out_as_configured() {
     let rig = rig().await;
     let config = Config { header_timeout: SECOND, request_timeout: 2 * SECOND, ..quick() };
     let mut door = Door::with(&rig, &config);
-    let late_body = "POST /v1/accounts HTTP/1.1\r\nHost: test\r\nContent-Type: application/json\r\n\
+    let late_body = "POST /v2/accounts HTTP/1.1\r\nHost: test\r\nContent-Type: application/json\r\n\
         Content-Length: 17\r\nConnection: close\r\n\r\n{";
     let cases = [
         ("GET /livez HTTP/1.1\r\nHost: te", 1, None),

@@ -99,7 +99,7 @@ async fn streams_carry_what_sockets_do() {
         assert_eq!((answer.status, answer.text()), (204, ""), "{answer:?}");
         assert_eq!(stream.hear().await.expect("it is open")["subscribe"]["recoverable"], true);
         let publish =
-            json!({ "id": 3, "rpc": { "method": "Publish", "data": { "body": "hello" } } });
+            json!({ "id": 3, "rpc": { "method": "CreatePost", "data": { "body": "hello" } } });
         say(&rig, &stream.session, &publish.to_string()).await;
         let mut heard =
             [stream.hear().await, stream.hear().await].map(|it| it.expect("it is open"));

@@ -51,7 +51,7 @@ async fn clients_that_accept_avif_get_it() {
     let file = processed(&rig, &ann, "a.jpg", &photo(333, 201)).await;
     make_public(&rig, &ann, &file["file"]).await;
     let id = file["file"].as_str().unwrap();
-    let sign = ask(&format!("GET /v1/users/{}/files/{id}/address?width=111", ann.id));
+    let sign = ask(&format!("GET /v2/users/{}/files/{id}/address?width=111", ann.id));
     let signed = rig.send(sign.token(&ann.token)).await.field("address");
     let saved = folder("avif").join("a.avif");
     for (address, width, height) in [(address(&file, "small"), 333, 201), (signed, 111, 67)] {

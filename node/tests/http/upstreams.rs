@@ -141,7 +141,7 @@ async fn operators_purge_responses() {
     let head = "HTTP/1.1 200 OK\r\nCache-Control: max-age=86400\r\nCache-Tag: news\r\n";
     let upstream = Upstream::start(head).await;
     let node = upstream.node().await;
-    let order = ask("POST /v1/operator/purges").json("{\"all\": true}");
+    let order = ask("POST /v2/operator/purges").json("{\"all\": true}");
     assert_eq!(node.send(order).await.code(), "not_found");
     for order in
         [json!({"tag": "news"}), json!({"url": "http://img.example/a"}), json!({"all": true})]
@@ -149,13 +149,13 @@ async fn operators_purge_responses() {
         node.send(to_upstream("GET /a")).await;
         let second = node.send(to_upstream("GET /a")).await;
         assert!(status(&second).contains("hit"), "before {order}: {second:?}");
-        let order = ask("POST /v1/operator/purges").json(order.to_string()).token(&node.operator);
+        let order = ask("POST /v2/operator/purges").json(order.to_string()).token(&node.operator);
         assert_eq!(node.send(order).await.status, 204);
         let is_missed = async || status(&node.send(to_upstream("GET /a")).await).contains("miss");
         until("the response is purged", is_missed).await;
     }
-    let list = node.send(ask("GET /v1/operator/purges").token(&node.operator)).await.json();
-    assert_eq!(list["purges"][2]["target"], json!({"tag": "news"}));
+    let list = node.send(ask("GET /v2/operator/purges").token(&node.operator)).await.json();
+    assert_eq!(list["items"][2]["target"], json!({"tag": "news"}));
 }
 
 #[tokio::test]

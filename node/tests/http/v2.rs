@@ -1,10 +1,12 @@
-//! Version 2 of the API has one way to do each thing: its document says so, and its replies agree.
+//! The API has one way to do each thing: its document says so, its replies agree, and `/v1` is only another prefix.
 //!
 //! Covers: `gateway`.
 
-use rig::{ask, rig};
+use rig::{Rig, ask, quick, rig};
 use serde_json::{Value, json};
-use testkit::curl;
+
+use crate::notifications::unsubscribe_token;
+use crate::posts::publish;
 
 /// Requests that need no `Idempotency-Key`: reads with a body, and blocks, which are named by their hash.
 const KEYLESS: &str = "drive/archive drive/ranges operator/sql drive/blocks";
@@ -13,7 +15,7 @@ const KEYLESS: &str = "drive/archive drive/ranges operator/sql drive/blocks";
 const UNDATED: &str = "drive/links me/identities me/links/batch me/second-factor \
     me/temporary-password operator/accounts/{handle}/reset-code";
 
-/// What version 1 also calls the time of creation.
+/// Other names for the time of creation.
 const SYNONYMS: &str = "added_at at begun_at ordered_at queued_at sent_at stored_at written_at";
 
 fn fields(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
@@ -77,45 +79,23 @@ fn broken_rules(
     rules.into_iter().filter(|&(_, applies, holds)| applies && !holds).map(|it| it.0).collect()
 }
 
-/// Whether a schema, or one that it refers to, has a field with another name in version 2.
-fn is_marked<'a>(document: &'a Value, part: &'a Value, seen: &mut Vec<&'a str>) -> bool {
-    let reference = part["$ref"].as_str().filter(|it| !seen.contains(it));
-    seen.extend(reference);
-    let within = fields(part).map(|it| it.1).chain(part.as_array().into_iter().flatten());
-    let mut within = within.chain(reference.map(|_| resolved(document, part)));
-    part["x-v2"].is_string() || within.any(|it| is_marked(document, it, seen))
-}
-
 #[tokio::test]
 async fn the_document_has_one_way_to_do_each_thing() {
     let rig = rig().await;
-    let v1 = rig.send(ask("GET /openapi.json")).await.json();
-    let v2 = rig.send(ask("GET /v2/openapi.json")).await.json();
+    let document = rig.send(ask("GET /v2/openapi.json")).await.json();
     let mut broken = Vec::new();
-    for (path, operations) in fields(&v2["paths"]) {
+    for (path, operations) in fields(&document["paths"]) {
         let name = operations["post"]["operationId"].as_str().unwrap_or_default();
         let is_foreign = name.starts_with("CaptureSegment")
             || ["/v1/logs", "/v1/metrics", "/v1/traces"].contains(&path.as_str());
         assert_eq!(path.starts_with("/v1/"), is_foreign, "{path}");
         let Some(rest) = path.strip_prefix("/v2/") else { continue };
         for (method, operation) in fields(operations) {
-            let rules = broken_rules(&v2, rest, method, operation);
+            let rules = broken_rules(&document, rest, method, operation);
             broken.extend(rules.iter().map(|it| format!("{method} {path}: {it}")));
         }
     }
     assert!(broken.is_empty(), "{broken:#?}");
-
-    assert!(!is_marked(&v1, &v1["x-channels"], &mut Vec::new()), "channels are not converted");
-    for (_, operation) in fields(&v1["paths"]).flat_map(|it| fields(it.1)) {
-        assert!(!is_marked(&v1, &operation["requestBody"], &mut Vec::new()), "{operation}");
-        if let Some((method, path)) =
-            operation["x-successor"].as_str().and_then(|it| it.split_once(' '))
-        {
-            let successor = &v2["paths"][path.replace("/v1/", "/v2/")][method.to_lowercase()];
-            assert!(successor.is_object(), "{method} {path}");
-        }
-    }
-    assert_eq!(v1["paths"]["/v1/me/lists"]["get"]["deprecated"], true);
 }
 
 #[tokio::test]
@@ -154,18 +134,10 @@ async fn lists_reply_alike_and_refuse_alike() {
 }
 
 #[tokio::test]
-async fn a_write_takes_effect_once_in_either_version() {
+async fn uploads_and_actions_take_effect_once() {
     let rig = rig().await;
     let ann = rig.register("ann").await;
     let as_ann = |line: &str| ask(line).token(&ann.token);
-    let create = |line: &str| rig.send(as_ann(line).key("a").json(r#"{"name":"Tea"}"#));
-    let made = create("POST /v1/me/lists").await.json();
-    assert_eq!(create("POST /v2/me/lists").await.json(), made);
-    assert_eq!(rig.send(as_ann("GET /v1/me/lists")).await.json(), json!({ "lists": [made] }));
-    let page = rig.send(as_ann("GET /v2/me/lists/")).await.json();
-    assert_eq!(page, json!({ "items": [made], "next": null }));
-    assert_eq!(rig.send(as_ann("HEAD /v2/me/lists")).await.status, 200);
-
     let upload =
         |text: &str| rig.send(as_ann("PUT /v2/drive/content?path=/a").key("b").bytes(text));
     let file = upload("one").await;
@@ -185,21 +157,72 @@ async fn a_write_takes_effect_once_in_either_version() {
     assert_eq!(pause("on", false.into()).await.code(), "idempotency_key_reused");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn lines_and_compressed_replies_are_converted() {
+#[tokio::test]
+async fn both_prefixes_lead_to_one_route() {
     let rig = rig().await;
-    let schedule = json!({ "queue": "mail.send", "start": "2060-01-31T08:00:00Z", "payload": "a".repeat(2_000) });
-    let lines = format!("{schedule}\n").repeat(2);
-    let bulk = ask("PUT /v2/operator/schedules/a").header("Content-Type: application/x-ndjson");
-    let answer = rig.send(bulk.token(&rig.operator).bytes(&lines)).await;
-    let count = |name: &str| answer.text().matches(name).count();
-    assert_eq!((count("\"upcoming\""), count("\"next\"")), (2, 0), "{answer:?}");
+    let ann = rig.register("ann").await;
+    let as_ann = |line: &str| ask(line).token(&ann.token);
+    let create = |line: &str| rig.send(as_ann(line).key("a").json(r#"{"name":"Tea"}"#));
+    let made = create("POST /v1/me/lists").await.json();
+    assert_eq!(create("POST /v2/me/lists").await.json(), made, "a repeat is a replay");
+    for prefix in ["/v1", "/v2"] {
+        let page = rig.send(as_ann(&format!("GET {prefix}/me/lists/?limit=2"))).await.json();
+        assert_eq!(page, json!({ "items": [made], "next": null }), "{prefix}");
+        assert_eq!(rig.send(as_ann(&format!("HEAD {prefix}/me/lists"))).await.status, 200);
+    }
+    let document = rig.send(ask("GET /openapi.json")).await.json();
+    assert!(rig.send(ask("GET /v2/openapi.json")).await.json() == document);
+}
 
-    let token = format!("Authorization: Bearer {}", rig.operator);
-    let url = format!("{}/v2/operator/schedules/a", rig.url());
-    let answer = curl(&["--compressed", "-H", &token, &url]).await;
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-    assert!(head.contains("content-encoding: gzip"), "{head}");
-    let shown: Value = serde_json::from_str(body).unwrap();
-    assert!(shown["upcoming"].is_array(), "{shown}");
+#[tokio::test]
+async fn a_rate_limit_counts_both_prefixes() {
+    let lines = ["POST /v1/posts", "POST /v2/posts"];
+    for named in lines {
+        let rule = format!(
+            "name = 'posts'\nlimit = 3\nwindow_seconds = 3600\nby = ['account']\nroutes = ['{named}']"
+        );
+        let rig = Rig::start(&quick().with_table("limits", &rule)).await;
+        let ann = rig.register("ann").await;
+        for (line, status) in lines.iter().cycle().zip([201, 201, 201, 429, 429]) {
+            let answer = rig.send(ask(line).token(&ann.token).json(r#"{"body":"a"}"#)).await;
+            assert_eq!(answer.status, status, "{named}: {line}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_sent_link_to_unsubscribe_works() {
+    let rig = rig().await;
+    let path = format!("/v1/notifications/unsubscribe/{}", unsubscribe_token(&rig).await);
+    let page = rig.send(ask(&format!("GET {path}"))).await;
+    assert!(page.text().contains("ann@example.org"), "{page:?}");
+    let click =
+        ask(&format!("POST {path}")).header("Content-Type: application/x-www-form-urlencoded");
+    let ended = rig.send(click.bytes("List-Unsubscribe=One-Click")).await;
+    assert_eq!(ended.json(), json!({ "unsubscribed": "ann@example.org" }), "{ended:?}");
+}
+
+#[tokio::test]
+async fn deleted_routes_are_refused() {
+    let rig = rig().await;
+    let ann = rig.register("ann").await;
+    let (user, post) = (&ann.id, publish(&rig, &ann, &json!({ "body": "Tea?" })).await);
+    let cases = [
+        ("POST", "me/feed".to_owned(), "method_not_allowed"),
+        ("PUT", format!("me/posts/{post}"), "not_found"),
+        ("DELETE", format!("me/posts/{post}"), "not_found"),
+        ("GET", format!("users/{user}/posts"), "not_found"),
+        ("GET", format!("users/{user}/posts/{post}"), "not_found"),
+        ("GET", format!("users/{user}/comments"), "not_found"),
+        ("GET", format!("users/{user}/pins"), "not_found"),
+        ("PUT", "me/profile".to_owned(), "method_not_allowed"),
+        ("PUT", format!("conversations/{post}"), "method_not_allowed"),
+        ("PUT", format!("conversations/{post}/messages/1"), "method_not_allowed"),
+    ];
+    for (method, path, code) in cases {
+        for prefix in ["/v1", "/v2"] {
+            let line = format!("{method} {prefix}/{path}");
+            assert_eq!(rig.send(ask(&line).token(&ann.token)).await.code(), code, "{line}");
+        }
+    }
 }

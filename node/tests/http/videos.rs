@@ -47,7 +47,7 @@ async fn begun(rig: &Rig, user: &User, behaviour: &str) -> String {
 }
 
 async fn wait_for_end(rig: &Rig, user: &User, video: &str) -> Value {
-    let line = format!("GET /v1/videos/{video}");
+    let line = format!("GET /v2/videos/{video}");
     let ended = until("processing ends", async || {
         matching(rig.send(ask(&line).token(&user.token)).await, |it| {
             it.status == 200 && !["waiting", "processing"].contains(&&*it.field("state"))
@@ -59,14 +59,14 @@ async fn wait_for_end(rig: &Rig, user: &User, video: &str) -> Value {
 /// Cancels or retries a video.
 async fn change(rig: &Rig, user: &User, video: &str, how: &str, body: &str) {
     let changed = rig
-        .send(ask(&format!("POST /v1/videos/{video}/{how}")).token(&user.token).json(body))
+        .send(ask(&format!("POST /v2/videos/{video}/{how}")).token(&user.token).json(body))
         .await;
     assert_eq!(changed.status, 200, "{changed:?}");
 }
 
 async fn delete(rig: &Rig, user: &User, file: &str) {
     assert_eq!(
-        rig.send(ask(&format!("DELETE /v1/me/files/{file}")).token(&user.token)).await.status,
+        rig.send(ask(&format!("DELETE /v2/me/files/{file}")).token(&user.token)).await.status,
         204
     );
 }
@@ -209,13 +209,13 @@ async fn a_video_fails_in_a_full_storage_and_is_made_once_there_is_room() {
     assert_eq!((&failed["state"], &failed["reason"]), (&json!("failed"), &json!(reason)));
 
     delete(&rig, &ann, other["file"].as_str().unwrap()).await;
-    let used = async || get("/v1/me/storage").await.json()["used_bytes"].as_u64().unwrap();
+    let used = async || get("/v2/me/storage").await.json()["used_bytes"].as_u64().unwrap();
     until("there is room", async || used().await < 1 << 20).await;
     change(&rig, &ann, &video, "retry", "{}").await;
     assert_eq!(wait_for_end(&rig, &ann, &video).await["state"], "ready");
 
     for category in ["video_failed", "video_ready"] {
-        let path = "/v1/me/notifications/preferences";
+        let path = "/v2/me/notifications/preferences";
         until(category, async || get(path).await.text().contains(category)).await;
     }
     rig.stop().await;

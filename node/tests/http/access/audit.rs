@@ -18,9 +18,9 @@ use crate::socket::Socket;
 pub(super) async fn entries(rig: &Rig, query: &str) -> Vec<Value> {
     let (mut all, mut cursor) = (Vec::new(), String::new());
     loop {
-        let request = ask(&format!("GET /v1/operator/audit-log?limit=15{query}{cursor}"));
+        let request = ask(&format!("GET /v2/operator/audit-log?limit=15{query}{cursor}"));
         let page = rig.send(request.token(&rig.operator)).await.json();
-        all.extend_from_slice(page["entries"].as_array().unwrap_or_else(|| panic!("{page}")));
+        all.extend_from_slice(page["items"].as_array().unwrap_or_else(|| panic!("{page}")));
         let Some(next) = page["next"].as_str() else { return all.into_iter().rev().collect() };
         cursor = format!("&cursor={next}");
     }
@@ -46,13 +46,13 @@ async fn a_change_is_recorded_on_every_way_in_without_its_secrets() {
     rig.register("ann").await;
     let key = Key::new(&rig, &["all"]).await;
     let reset =
-        ask("POST /v1/operator/accounts/ann/reset-code").header("X-Forwarded-For: 192.0.2.7");
+        ask("POST /v2/operator/accounts/ann/reset-code").header("X-Forwarded-For: 192.0.2.7");
     let code = rig.send(reset.token(&key.secret)).await.field("code");
     let mut socket = Socket::connected(&rig, &key.secret).await;
     socket.rpc(2, "ClearSecondFactor", json!({ "handle": "ann" })).await;
     let lines =
         ["ben", "ann"].map(|it| json!({ "handle": it, "password": "correct horse" }).to_string());
-    let bulk = ask("POST /v1/operator/accounts").header("Content-Type: application/x-ndjson");
+    let bulk = ask("POST /v2/operator/accounts").header("Content-Type: application/x-ndjson");
     rig.send(bulk.token(&key.secret).bytes(lines.join("\n"))).await;
     send(&rig, &key.secret, "PUT probes/1", json!({ "value": "data" })).await;
     send(&rig, &key.secret, &format!("DELETE keys/{}", key.secret), NONE).await;
@@ -70,7 +70,7 @@ async fn a_change_is_recorded_on_every_way_in_without_its_secrets() {
     let created = format!("CreateKey id={} name=app scopes=[\"all\"] ok", key.id);
     shows(&rig, "&operation=CreateKey&who=operator%20token", &[&created]).await;
     let all = Value::from(entries(&rig, "").await);
-    let at = all[2]["at"].as_str().unwrap();
+    let at = all[2]["created_at"].as_str().unwrap();
     shows(&rig, &format!("&from={at}&to={at}"), &expected[1..2]).await;
     for secret in [&*code, &key.secret, &rig.operator, "correct horse"] {
         assert!(!all.to_string().contains(secret), "{all}");
@@ -105,13 +105,13 @@ async fn each_token_and_query_is_named_and_pushes_no_change_out() {
     }
     for _ in 0..2 {
         send(&rig, &key, "GET shards/0/events", NONE).await;
-        rig.send(ask("GET /v1/me").token(&key).header("Roost-Act-As: 7")).await;
+        rig.send(ask("GET /v2/me").token(&key).header("Roost-Act-As: 7")).await;
     }
     let query = send(&rig, &key, "POST sql", json!({ "sql": "SELECT 1" })).await;
     let query = format!("RunSql sql=\"SELECT 1\" {}", outcome(&query));
     let mut expected = vec!["PutExternalUser external_id=7 ok"];
     expected.extend(["IssueUserToken external_id=7 ok"; 27]);
-    expected.extend(["ReadEvents shard=0 ok", "Me for=7 ok", &query]);
+    expected.extend(["ReadEvents shard=0 ok", "ReadOwnAccount for=7 ok", &query]);
     shows(&rig, "&who=app", &expected).await;
 }
 
@@ -144,7 +144,7 @@ async fn entries_wait_for_the_log_and_only_repairs_go_on_without_a_disk() {
 async fn a_key_cannot_flood_the_log_and_a_search_goes_past_its_entries() {
     let rig = Rig::start(&quick()).await;
     let key = Key::new(&rig, &["flags"]).await;
-    let bulk = ask("PUT /v1/operator/flags/a").header("Content-Type: application/x-ndjson");
+    let bulk = ask("PUT /v2/operator/flags/a").header("Content-Type: application/x-ndjson");
     let answer = rig.send(bulk.token(&key.secret).bytes("{}\n".repeat(1_003))).await;
     assert_eq!(answer.text().matches("too_many_requests").count(), 3);
     assert_eq!(entries(&rig, "&operation=CreateKey").await.len(), 1);

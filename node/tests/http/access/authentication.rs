@@ -67,9 +67,9 @@ fn id_of(name: &str) -> String {
 async fn the_core_serves_operators_and_nobody_registers() {
     let rig = start(App::new("hotel")).await;
     let registration =
-        ask("POST /v1/accounts").json(r#"{"handle":"ann","password":"correct horse"}"#);
+        ask("POST /v2/accounts").json(r#"{"handle":"ann","password":"correct horse"}"#);
     assert_eq!(rig.send(registration).await.code(), "not_found");
-    assert_eq!(rig.send(ask("GET /v1/site")).await.field("registration"), "closed");
+    assert_eq!(rig.send(ask("GET /v2/site")).await.field("registration"), "closed");
     assert_eq!(visit(&rig, "anything").await, "token_invalid");
     let anonymous = rig.send(ask("POST /visits").json("{}")).await;
     assert!(anonymous.field("detail").contains(".authenticate("), "{anonymous:?}");
@@ -93,13 +93,13 @@ async fn the_core_serves_operators_and_nobody_registers() {
         assert!(served.contains(&name), "{name} is not among {served:?}");
     }
     let limits = until("the node has reported its rules", async || {
-        let limits = rig.send(ask("GET /v1/operator/limits").token(&rig.operator)).await;
-        matching(limits, |it| it.json()["limits"][0].is_object())
+        let limits = rig.send(ask("GET /v2/operator/limits").token(&rig.operator)).await;
+        matching(limits, |it| it.json()["items"][0].is_object())
     })
     .await;
-    assert!(!limits.text().contains("/v1/sessions"), "{limits:?}");
+    assert!(!limits.text().contains("/v2/sessions"), "{limits:?}");
     // A drain waits until the node reports that it has no blobs.
-    let node = rig.send(ask("GET /v1/operator/nodes/n1").token(&rig.operator)).await;
+    let node = rig.send(ask("GET /v2/operator/nodes/n1").token(&rig.operator)).await;
     assert_eq!(node.json()["blobs"], 0, "{node:?}");
 }
 

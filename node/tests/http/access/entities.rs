@@ -133,7 +133,7 @@ impl Safe {
 
 /// A node on which the locker `a/1` is rented, with the view of it.
 async fn gym(app: roost::App) -> (Rig, Value) {
-    let evict = Route::command::<Evict>(Method::Delete, "/v1/lockers/{locker}", Of::Path("locker"));
+    let evict = Route::command::<Evict>(Method::Delete, "/v2/lockers/{locker}", Of::Path("locker"));
     let gym = Service::new("gym")
         .entity::<Locker>()
         .entity::<Safe>()
@@ -143,7 +143,7 @@ async fn gym(app: roost::App) -> (Rig, Value) {
     config.settings.clear();
     let rig = Rig::of(&config, app.service(gym)).await;
     let rent = json!({ "key": "a/1", "command": "Rent", "input": { "note": NOTE, "combination": CANARY } });
-    let rent = ask("POST /v1/operator/entities/gym.locker/call")
+    let rent = ask("POST /v2/operator/entities/gym.locker/call")
         .token(&rig.operator)
         .key("once")
         .json(rent.to_string());
@@ -248,7 +248,7 @@ async fn bad_input_and_missing_scopes_change_nothing() {
     let kinds = send(&rig, &rig.operator, "GET entities", Value::Null).await.json();
     let names = |inspection: &str| {
         let kinds =
-            kinds["kinds"].as_array().unwrap().iter().filter(|it| it["inspection"] == inspection);
+            kinds["items"].as_array().unwrap().iter().filter(|it| it["inspection"] == inspection);
         kinds.map(|it| it["name"].as_str().unwrap()).collect::<Vec<_>>().join(" ")
     };
     assert_eq!(names("scoped"), "gym.locker gym.safe");
@@ -264,18 +264,23 @@ async fn the_command_line_and_the_plain_console_show_an_entity() {
     let (key, home) = (Key::new(&rig, &["call", "inspect"]).await, folder("entities"));
     let file = home.join("key");
     std::fs::write(&file, &key.secret).unwrap();
-    let rent = r#"call gym.locker b Rent {"note":"","combination":""} --idempotency-key twice"#;
+    let rent =
+        r#"entities call gym.locker b Rent {"note":"","combination":""} --idempotency-key twice"#;
     for (line, is_success, expected) in [
         (rent, true, "1\n"),
         (rent, true, "1\n"),
-        ("call gym.locker a/1 Look", true, r"<b>tea</b>\u001b[2J\u009b"),
-        ("call gym.locker b Rent {", false, "malformed_json"),
-        ("call gym.locker b Rent", false, "missing field `note`"),
-        ("call gym.locker b Paint", false, "Rent, Force, Evict, Look"),
-        ("inspect", true, "gym.safe"),
-        ("inspect gym.locker", true, "Rent, Force, Evict"),
-        ("inspect gym.locker a/1", true, "locker_jammed"),
-        ("inspect gym.locker a/1 --table visits", true, "More rows: --table visits --cursor "),
+        ("entities call gym.locker a/1 Look", true, r"<b>tea</b>\u001b[2J\u009b"),
+        ("entities call gym.locker b Rent {", false, "malformed_json"),
+        ("entities call gym.locker b Rent", false, "missing field `note`"),
+        ("entities call gym.locker b Paint", false, "Rent, Force, Evict, Look"),
+        ("entities inspect", true, "gym.safe"),
+        ("entities inspect gym.locker", true, "Rent, Force, Evict"),
+        ("entities inspect gym.locker a/1", true, "locker_jammed"),
+        (
+            "entities inspect gym.locker a/1 --table visits",
+            true,
+            "More rows: --table visits --cursor ",
+        ),
     ] {
         let mut command = crate::command_line::roost(&line.split(' ').collect::<Vec<_>>());
         command.args(["--to", &rig.url(), "--token-file"]).arg(&file);

@@ -52,7 +52,7 @@ pub(super) async fn becomes(rig: &Rig, user: Option<&User>, addresses: &[String]
 /// Checks how many texts a user finds with each value of `has:`.
 async fn finds_attached(rig: &Rig, user: &User, counts: [(&str, u64); 4]) {
     for (what, count) in counts {
-        let line = format!("GET /v1/search?q=has:{what}");
+        let line = format!("GET /v2/search?q=has:{what}");
         let is_found = async || send(rig, user, &line, Value::Null).await.json()["total"] == count;
         until(&line, is_found).await;
     }
@@ -70,9 +70,9 @@ async fn video(rig: &Rig, user: &User) -> String {
 /// The addresses of a picture and a video of `owner`, as `viewer` gets them. The first two are never signed.
 async fn addresses(rig: &Rig, owner: &User, viewer: &User, files: [&str; 2]) -> Vec<String> {
     let [picture, video] = files;
-    let sign = format!("GET /v1/users/{}/files/{picture}/address?width=100", owner.id);
+    let sign = format!("GET /v2/users/{}/files/{picture}/address?width=100", owner.id);
     let signed = does(rig, viewer, &sign, Value::Null).await.field("address");
-    let watch = format!("GET /v1/videos/{video}");
+    let watch = format!("GET /v2/videos/{video}");
     let parts = does(rig, viewer, &watch, Value::Null).await.field("address");
     let sizes = ["small", "original"].map(|it| format!("/media/{}/{picture}/{it}", owner.id));
     let parts = ["master.m3u8", "manifest.mpd", "v0/0.m4s", "poster.jpg", "captions-0.vtt"]
@@ -98,8 +98,8 @@ async fn public_addresses(rig: &Rig, owner: &User, files: [&str; 2]) -> Vec<Stri
 /// Publishes a post, and yields the request that deletes it.
 async fn publish(rig: &Rig, user: &User, visibility: &str, files: &[&str]) -> String {
     let post = json!({ "body": "", "visibility": visibility, "attachments": [{ "files": files }] });
-    let published = does(rig, user, "POST /v1/me/feed", post).await;
-    format!("DELETE /v1/me/posts/{}", published.field("post"))
+    let published = does(rig, user, "POST /v2/posts", post).await;
+    format!("DELETE /v2/posts/{}", published.field("post"))
 }
 
 pub(super) async fn three(rig: &Rig) -> [User; 3] {
@@ -117,7 +117,7 @@ async fn files_of_a_post_are_served_to_its_readers() {
     assert_eq!(get(&rig, None, &unattached[0]).await.status, 404);
     let plain = public_addresses(&rig, &ann, files).await;
 
-    let follow = format!("/v1/me/following/{}", ann.id);
+    let follow = format!("/v2/me/following/{}", ann.id);
     does(&rig, &ben, &format!("PUT {follow}"), Value::Null).await;
     let for_followers = publish(&rig, &ann, "followers", &files).await;
     becomes(&rig, None, &plain, 404).await;
@@ -126,9 +126,9 @@ async fn files_of_a_post_are_served_to_its_readers() {
     for address in &plain {
         assert_eq!(get(&rig, Some(&ben), address).await.header("cache-control"), PRIVATE);
     }
-    let watch = format!("GET /v1/videos/{}", files[1]);
+    let watch = format!("GET /v2/videos/{}", files[1]);
     assert_eq!(send(&rig, &cho, &watch, Value::Null).await.code(), "video_unknown");
-    let sign = format!("GET /v1/users/{}/files/{}/address?width=100", ann.id, files[0]);
+    let sign = format!("GET /v2/users/{}/files/{}/address?width=100", ann.id, files[0]);
     assert_eq!(send(&rig, &cho, &sign, Value::Null).await.code(), "file_unknown");
     for (user, is_reader) in [(&ben, true), (&cho, false)] {
         let mut socket = Socket::connected(&rig, &user.token).await;
@@ -159,8 +159,8 @@ async fn files_of_a_post_are_served_to_its_readers() {
     becomes(&rig, None, &plain, 404).await;
     becomes(&rig, Some(&ann), &plain, 200).await;
 
-    let profile = json!({ "avatar": files[0], "is_locked": false });
-    does(&rig, &ann, "PUT /v1/me/profile", profile).await;
+    let profile = json!({ "avatar": files[0] });
+    does(&rig, &ann, "PATCH /v2/me/profile", profile).await;
     becomes(&rig, None, &plain[..3], 200).await;
     rig.stop().await;
 }
@@ -169,14 +169,14 @@ async fn files_of_a_post_are_served_to_its_readers() {
 async fn a_banner_is_public_while_the_profile_has_it() {
     let rig = rig().await;
     let [ann, ben] = [rig.register("ann").await, rig.register("ben").await];
-    let (file, patch) = (picture(&rig, &ann).await, "PATCH /v1/me/profile");
+    let (file, patch) = (picture(&rig, &ann).await, "PATCH /v2/me/profile");
     let small = [format!("/media/{}/{file}/small", ann.id)];
     publish(&rig, &ann, "followers", &[&file]).await;
     becomes(&rig, None, &small, 404).await;
 
     assert_eq!(send(&rig, &ben, patch, json!({ "banner": file })).await.code(), "file_unknown");
     does(&rig, &ann, patch, json!({ "banner": file })).await;
-    does(&rig, &ann, "PUT /v1/me/profile", json!({ "is_locked": false })).await;
+    does(&rig, &ann, "PATCH /v2/me/profile", json!({ "is_locked": false })).await;
     assert_eq!(does(&rig, &ann, patch, json!({ "custom": null })).await.field("banner"), file);
     becomes(&rig, None, &small, 200).await;
     does(&rig, &ann, patch, json!({ "banner": null })).await;
@@ -191,9 +191,9 @@ async fn the_media_of_a_user_are_listed_for_their_readers() {
     let file = picture(&rig, &ann).await;
     for visibility in ["public", "followers"] {
         publish(&rig, &ann, visibility, &[&file]).await;
-        does(&rig, &ann, "POST /v1/posts", json!({ "body": "only text" })).await;
+        does(&rig, &ann, "POST /v2/posts", json!({ "body": "only text" })).await;
     }
-    let first = format!("GET /v1/posts?author={}&filter=media&limit=1", ann.id);
+    let first = format!("GET /v2/posts?author={}&filter=media&limit=1", ann.id);
     let newest = does(&rig, &ann, &first, Value::Null).await;
     assert_eq!(newest.json()["items"][0]["visibility"], "followers");
     let second = format!("{first}&cursor={}", newest.field("next"));
@@ -211,8 +211,8 @@ async fn files_of_a_message_are_served_to_the_members() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;
     let new = json!({ "name": "Birds", "invited": [ben.id, cho.id] });
-    let group = does(&rig, &ann, "POST /v1/conversations", new).await.field("conversation");
-    let group = format!("/v1/conversations/{group}");
+    let group = does(&rig, &ann, "POST /v2/conversations", new).await.field("conversation");
+    let group = format!("/v2/conversations/{group}");
     for member in [&ben, &cho] {
         does(&rig, member, &format!("POST {group}/members"), Value::Null).await;
     }
@@ -232,15 +232,15 @@ async fn files_of_a_message_are_served_to_the_members() {
     let known = format!("If-None-Match: {}", served.header("etag").expect("a tag"));
     assert_eq!(fetch(&rig, &format!("GET {}", small[0]), &[&token, &known]).await.status, 404);
     for (method, status) in [("PUT", 404), ("DELETE", 200)] {
-        does(&rig, &ben, &format!("{method} /v1/me/blocks/{}", ann.id), Value::Null).await;
+        does(&rig, &ben, &format!("{method} /v2/me/blocks/{}", ann.id), Value::Null).await;
         becomes(&rig, Some(&ann), &small, status).await;
     }
     let avatar = picture(&rig, &ben).await;
-    does(&rig, &ben, "PATCH /v1/me/profile", json!({ "avatar": avatar })).await;
+    does(&rig, &ben, "PATCH /v2/me/profile", json!({ "avatar": avatar })).await;
     let avatar = [format!("/media/{}/{avatar}/small", ben.id)];
     for (action, status) in [("suspend", 404), ("unsuspend", 200)] {
         let action = json!({ "action": action, "subject": { "account": ben.id } }).to_string();
-        let done = rig.send(ask("POST /v1/moderation/actions").token(&rig.operator).json(action));
+        let done = rig.send(ask("POST /v2/moderation/actions").token(&rig.operator).json(action));
         assert!(done.await.status < 300);
         becomes(&rig, Some(&ann), &small, status).await;
         becomes(&rig, None, &avatar, status).await;
@@ -269,16 +269,16 @@ async fn a_file_that_is_taken_down_is_neither_served_nor_attached() {
     }
     becomes(&rig, None, &all, 404).await;
     becomes(&rig, Some(&ann), &all, 404).await;
-    let group = does(&rig, &ann, "POST /v1/conversations", json!({ "name": "Birds" })).await;
-    let messages = format!("POST /v1/conversations/{}/messages", group.field("conversation"));
+    let group = does(&rig, &ann, "POST /v2/conversations", json!({ "name": "Birds" })).await;
+    let messages = format!("POST /v2/conversations/{}/messages", group.field("conversation"));
     for file in files {
         let post = json!({ "body": "", "attachments": [{ "files": [file] }] });
         let message = json!({ "client_id": "a", "body": "", "files": [file] });
-        let profile = json!({ "avatar": file, "is_locked": false });
+        let profile = json!({ "avatar": file });
         let refused = [
-            ("POST /v1/me/feed", post, "post_no_picture"),
+            ("POST /v2/posts", post, "post_no_picture"),
             (&messages, message, "message_file_not_ready"),
-            ("PUT /v1/me/profile", profile, "profile_avatar"),
+            ("PATCH /v2/me/profile", profile, "profile_avatar"),
         ];
         for (line, body, code) in refused {
             assert_eq!(send(&rig, &ann, line, body).await.code(), code);
@@ -297,19 +297,19 @@ async fn a_file_that_is_taken_down_is_neither_served_nor_attached() {
 async fn moderators_watch_a_private_video_once_it_is_reported() {
     let rig = Rig::start(&with_worker()).await;
     let [ann, ben, cho] = three(&rig).await;
-    let granted = rig.send(ask("PUT /v1/operator/moderators/cho").token(&rig.operator)).await;
+    let granted = rig.send(ask("PUT /v2/operator/moderators/cho").token(&rig.operator)).await;
     assert_eq!(granted.status, 204, "{granted:?}");
     let files = [&*picture(&rig, &ann).await, &*video(&rig, &ann).await];
     let plain = public_addresses(&rig, &ann, files).await.split_off(3);
-    does(&rig, &ben, &format!("PUT /v1/me/following/{}", ann.id), Value::Null).await;
+    does(&rig, &ben, &format!("PUT /v2/me/following/{}", ann.id), Value::Null).await;
     publish(&rig, &ann, "followers", &files).await;
     becomes(&rig, Some(&cho), &plain, 404).await;
     becomes(&rig, Some(&ben), &plain, 200).await;
 
     let subject = json!({ "file": { "owner": ann.id, "file": files[1] } });
-    does(&rig, &ben, "POST /v1/reports", json!({ "subject": subject, "reason": "spam" })).await;
+    does(&rig, &ben, "POST /v2/reports", json!({ "subject": subject, "reason": "spam" })).await;
     becomes(&rig, Some(&cho), &plain, 200).await;
-    does(&rig, &cho, &format!("GET /v1/videos/{}", files[1]), Value::Null).await;
+    does(&rig, &cho, &format!("GET /v2/videos/{}", files[1]), Value::Null).await;
     assert_eq!(
         get(&rig, Some(&cho), &format!("/media/{}/{}/original", ann.id, files[1])).await.status,
         403
@@ -321,7 +321,7 @@ async fn moderators_watch_a_private_video_once_it_is_reported() {
 async fn a_streamed_request_does_not_outlast_its_session() {
     let rig = rig().await;
     let tus = "POST /files/tus HTTP/1.1\r\nUpload-Length: 15\r\nContent-Type: application/offset+octet-stream";
-    let bulk = "POST /v1/me/lists HTTP/1.1\r\nContent-Type: application/x-ndjson";
+    let bulk = "POST /v2/me/lists HTTP/1.1\r\nContent-Type: application/x-ndjson";
     let body = r#"{"name":"late"}"#;
     let (upload, plain) = ("POST /files/upload HTTP/1.1", bulk.replace("x-ndjson", "json"));
     for (handle, start) in [("ann", upload), ("ben", tus), ("cho", bulk), ("dan", &plain)] {
@@ -338,11 +338,11 @@ async fn a_streamed_request_does_not_outlast_its_session() {
         stream.read_exact(&mut status).await.unwrap();
         assert!([b"HTTP/1.1 100", b"HTTP/1.1 200"].contains(&&status));
 
-        let sessions = does(&rig, &user, "GET /v1/me/sessions", Value::Null).await.json();
-        let session = sessions["sessions"][0]["session"].as_str().expect("an id");
-        does(&rig, &user, &format!("DELETE /v1/me/sessions/{session}"), Value::Null).await;
+        let sessions = does(&rig, &user, "GET /v2/me/sessions", Value::Null).await.json();
+        let session = sessions["items"][0]["session"].as_str().expect("an id");
+        does(&rig, &user, &format!("DELETE /v2/me/sessions/{session}"), Value::Null).await;
         let is_over =
-            async || send(&rig, &user, "GET /v1/me/files", Value::Null).await.status == 401;
+            async || send(&rig, &user, "GET /v2/me/files", Value::Null).await.status == 401;
         until("the session ends", is_over).await;
         sleep(BODY_DELAY).await;
         stream.write_all(body.as_bytes()).await.unwrap();
@@ -358,8 +358,8 @@ async fn the_picture_of_a_group_is_served_to_those_who_see_its_name() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;
     let new = json!({ "name": "Birds", "invited": [ben.id] });
-    let group = does(&rig, &ann, "POST /v1/conversations", new).await.field("conversation");
-    let (patch, file) = (format!("PATCH /v1/conversations/{group}"), picture(&rig, &ann).await);
+    let group = does(&rig, &ann, "POST /v2/conversations", new).await.field("conversation");
+    let (patch, file) = (format!("PATCH /v2/conversations/{group}"), picture(&rig, &ann).await);
     let changed = does(&rig, &ann, &patch, json!({ "picture": file })).await.json();
     assert_eq!(changed["picture"], json!({ "owner": ann.id, "file": file }));
     let address = [format!("/media/{}/{file}/avatar", ann.id)];

@@ -23,8 +23,8 @@ const FOR_ALL_RIGHTS: &str = "CreateApiKey CreateKey CreateStoreKey DeleteApiKey
     InspectJob InspectJobs ListDeadLetters MoveBlobs RevokeKey SetSystemSchedule SetUpstream SetWarehouse StartBackup StartRestore";
 
 /// All operations that are no `GET` and leave no entry.
-const UNAUDITED: &str = "AcquireLease DeleteEntry ExportLogs ExportMetrics ExportTraces PreviewTemplate PutKey ReleaseLease RenewLease \
-    StorePosition Transact WriteProbe";
+const UNAUDITED: &str = "AcquireLease DeleteStoreEntry ExportLogs ExportMetrics ExportTraces PreviewTemplate PutKey ReleaseLease \
+    RenewLease RunStoreTransaction StorePosition WriteProbe";
 
 /// The lifetime of a key that is to expire during its test.
 const SHORT_LIFE: Duration = Duration::from_secs(5);
@@ -54,9 +54,9 @@ impl Key {
     }
 }
 
-/// Sends a request. A path without a slash at its start is below `/v1/operator/`.
+/// Sends a request. A path without a slash at its start is below `/v2/operator/`.
 pub(crate) async fn send(rig: &Rig, token: &str, line: &str, body: Value) -> Answer {
-    let prefix = if line.contains(" /") { " " } else { " /v1/operator/" };
+    let prefix = if line.contains(" /") { " " } else { " /v2/operator/" };
     let request = ask(&line.replacen(' ', prefix, 1)).token(token);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
@@ -74,8 +74,8 @@ fn operations(document: &Value) -> Vec<(String, &Value)> {
             path.split('/').map(|it| if it.starts_with('{') { "~" } else { it }).collect();
         for (method, it) in methods.as_object().expect("there are methods") {
             let is_secured =
-                it["security"].to_string().contains("operator") && !path.starts_with("/v1/test/");
-            if is_secured || path.starts_with("/v1/operator/") || path.starts_with("/v1/stores") {
+                it["security"].to_string().contains("operator") && !path.starts_with("/v2/test/");
+            if is_secured || path.starts_with("/v2/operator/") || path.starts_with("/v2/stores") {
                 all.push((format!("{} {}", method.to_uppercase(), parts.join("/")), it));
             }
         }
@@ -88,7 +88,7 @@ async fn every_route_for_operators_declares_its_scope_and_records_its_changes() 
     let rig = rig().await;
     let document = rig.send(ask("GET /openapi.json")).await.json();
     let listed = send(&rig, &rig.operator, "GET scopes", NONE).await.json();
-    let names = listed["scopes"].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap());
+    let names = listed["items"].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap());
     let names: Vec<_> = names.filter(|it| !it.contains(':') && *it != "all").collect();
     let (mut keys, mut faults, mut changes) = (BTreeMap::new(), Vec::new(), Vec::new());
     for (line, operation) in operations(&document) {
@@ -149,16 +149,16 @@ async fn every_route_for_operators_declares_its_scope_and_records_its_changes() 
 async fn a_key_is_not_the_operator_outside_its_scopes() {
     let rig = rig().await;
     let (ann, key) = (rig.register("ann").await, Key::new(&rig, &["read-only", "limits"]).await);
-    let undeclared = format!("GET /v1/test/operators/{}", ann.id);
+    let undeclared = format!("GET /v2/test/operators/{}", ann.id);
     for (line, expected) in [
         (&*undeclared, "scope_missing"),
-        ("GET /v1/me", "unauthenticated"),
-        ("GET /v1/handles/ann", "ok"),
+        ("GET /v2/me", "unauthenticated"),
+        ("GET /v2/handles/ann", "ok"),
         ("GET /metrics/", "ok"),
     ] {
         assert_eq!(outcome(&send(&rig, &key.secret, line, NONE).await), expected, "{line}");
     }
-    let bulk = ask("POST /v1/operator/accounts/ann/reset-code")
+    let bulk = ask("POST /v2/operator/accounts/ann/reset-code")
         .header("Content-Type: application/x-ndjson");
     assert_eq!(outcome(&rig.send(bulk.token(&key.secret).bytes("{}\n")).await), "scope_missing");
 
@@ -167,7 +167,7 @@ async fn a_key_is_not_the_operator_outside_its_scopes() {
     let plain = Key::of(&send(&rig, &rig.operator, "POST api-keys", plain).await);
     assert_eq!(outcome(&send(&rig, &plain.secret, "GET /metrics", NONE).await), "not_found");
     let listed = send(&rig, &key.secret, "GET keys", NONE).await.json();
-    assert_eq!(listed["keys"][1]["scopes"], json!(["api:all", "api:metrics"]), "{listed}");
+    assert_eq!(listed["items"][1]["scopes"], json!(["api:all", "api:metrics"]), "{listed}");
 
     let mut socket = Socket::connected(&rig, &key.secret).await;
     assert!(socket.rpc(2, "ListLimits", json!({})).await["rpc"].is_object());
@@ -201,7 +201,7 @@ async fn a_key_works_until_it_expires_or_is_revoked() {
     let rig = rig().await;
     let end = rig.client.now() + SHORT_LIFE;
     let body = json!({ "name": "guest", "scopes": ["all"], "expires_at": end }).to_string();
-    let create = ask("POST /v1/operator/keys").token(&rig.operator).key("once").json(body);
+    let create = ask("POST /v2/operator/keys").token(&rig.operator).key("once").json(body);
     let guest = Key::of(&rig.send(create.clone()).await);
     let forever = json!({ "name": "a", "scopes": ["metrics"] });
     assert_eq!(
@@ -229,7 +229,7 @@ async fn a_key_works_until_it_expires_or_is_revoked() {
     }
     let last = Key::new(&rig, &["all"]).await;
     let listed = send(&rig, &rig.operator, "GET keys", NONE).await.json();
-    let used = listed["keys"].as_array().unwrap().iter().map(|it| it["last_used_at"].is_string());
+    let used = listed["items"].as_array().unwrap().iter().map(|it| it["last_used_at"].is_string());
     assert!(used.eq([true, false]), "{listed}");
     let whoami = async |secret: &str| outcome(&send(&rig, secret, "GET whoami", NONE).await);
     assert_eq!(whoami(&format!("{}0", last.secret)).await, "token_invalid");
@@ -263,7 +263,7 @@ async fn a_key_in_use_ends_with_the_key_that_has_created_it() {
     assert_eq!(outcome(&send(&rig, &third.secret, "GET whoami", NONE).await), "token_invalid");
     let listed = send(&rig, &sibling.secret, "GET keys", NONE).await.json();
     let left =
-        listed["keys"].as_array().unwrap().iter().map(|it| json!([it["id"], it["created_by"]]));
+        listed["items"].as_array().unwrap().iter().map(|it| json!([it["id"], it["created_by"]]));
     assert!(left.eq([json!([first.id, null]), json!([sibling.id, first.id])]), "{listed}");
 }
 
@@ -294,7 +294,7 @@ async fn a_key_opens_a_bucket_a_drive_or_queues() {
         assert!(said.contains(expected), "{said}");
     }
     for (key, line, status) in
-        [(&drive, "MKCOL /dav/a", 201), (&whole, "MKCOL /dav/b", 401), (&whole, "GET /v1/me", 401)]
+        [(&drive, "MKCOL /dav/a", 201), (&whole, "MKCOL /dav/b", 401), (&whole, "GET /v2/me", 401)]
     {
         assert_eq!(send(&rig, &key.secret, line, NONE).await.status, status, "{line}");
     }
@@ -319,8 +319,8 @@ async fn a_key_publishes_and_captures() {
     let listed = send(&rig, &rig.operator, "GET keys", NONE).await.json();
     assert!(!listed.to_string().contains("phc_shop"));
     for (at, kind) in [(2, "setting"), (3, "capture_key")] {
-        assert_eq!(listed["keys"][at]["kind"], kind, "{listed}");
-        let revoke = format!("DELETE keys/{}", listed["keys"][at]["id"].as_str().unwrap());
+        assert_eq!(listed["items"][at]["kind"], kind, "{listed}");
+        let revoke = format!("DELETE keys/{}", listed["items"][at]["id"].as_str().unwrap());
         assert_eq!(outcome(&send(&rig, &rig.operator, &revoke, NONE).await), "key_not_revocable");
     }
 }

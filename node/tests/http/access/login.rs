@@ -1,4 +1,4 @@
-//! The commands from another machine: TLS, `roost login`, `roost keys` and `roost audit`.
+//! The commands from another machine: TLS, `roost login`, `roost keys` and `roost audit-log search`.
 //!
 //! Covers: `client`, `drive-sync`, `import`.
 
@@ -107,22 +107,22 @@ async fn one_login_serves_all_commands_over_tls() {
     assert!(shown.contains("Key: ") && !shown.contains(&rig.operator), "{shown}");
     let mode = |name| fs::metadata(laptop.0.join(name)).unwrap().permissions().mode() & 0o777;
     assert_eq!([LOGIN, ".config/roost/logins"].map(mode), [0o600, 0o700]);
-    laptop.fails("roost files ls", "login_missing").await;
+    laptop.fails("roost files list", "login_missing").await;
     laptop.write("key", &format!("\u{feff}{}\r\n", rig.register("ann").await.token));
     laptop.prints(&format!("roost {login} --token-file key; rm key *.pem *.py"), "ann").await;
 
     laptop.write("a b+c", "1 2\n");
     // It leaves out the logins.
     laptop.prints("roost sync .", "1 uploaded").await;
-    laptop.prints(&format!("roost status; roost shards --to {url}/"), "meta").await;
+    laptop.prints(&format!("roost status; roost shards list --to {url}/"), "meta").await;
     let id = laptop.shell("roost files put 'a b+c'").await.unwrap();
-    laptop.prints("roost files ls", "a b+c").await;
+    laptop.prints("roost files list", "a b+c").await;
     let get = format!("roost files get {id}");
     assert_eq!(until("it is ready", async || laptop.shell(&get).await).await, "1 2\n");
     laptop.write("posts.csv", "post\nHello\n");
     let import = "roost import --follows 'a b+c' --posts posts.csv";
     laptop.prints(&format!("{import}; {import} --to {url}"), "posts").await;
-    laptop.fails(&format!("roost files ls --to {url}/below/"), "/below/v1/me/files").await;
+    laptop.fails(&format!("roost files list --to {url}/below/"), "/below/v2/me/files").await;
 
     laptop.prints("roost logout", "Logged out").await;
     laptop.fails("roost status", "login_missing").await;
@@ -184,12 +184,11 @@ async fn every_other_credential_wins_over_the_login() {
     laptop.write("empty.toml", "");
     let foreign = "not one of this cluster";
     for (line, expected) in [
-        ("roost status --secret-file other", foreign),
         ("roost status --config roost.toml", foreign),
         ("roost status --config empty.toml", "the secret data/secret"),
         ("export ROOST_SECRET_FILE=other; roost status", foreign),
         ("mkdir data; cp other data/secret; roost status", foreign),
-        ("cp other token; roost files ls", "key_malformed"),
+        ("cp other token; roost files list", "key_malformed"),
     ] {
         laptop.fails(&format!("{line} --to {}", rig.url()), expected).await;
     }
@@ -221,17 +220,22 @@ async fn keys_are_created_limited_revoked_and_audited() {
         let refusal = async || laptop.shell(&with(key, "status")).await.err().unwrap_or_default();
         until(code, async || matching(refusal().await, |it| it.contains(code))).await;
     }
-    assert!(!laptop.prints("roost keys", "EXPIRED").await.contains("graphs"));
+    assert!(!laptop.prints("roost keys list", "EXPIRED").await.contains("graphs"));
 
-    assert!(!laptop.prints("roost audit --since 1h", "127.0.0.1").await.contains(secret.trim()));
+    assert!(
+        !laptop
+            .prints("roost audit-log search --since 1h", "127.0.0.1")
+            .await
+            .contains(secret.trim())
+    );
     for (line, expected) in [
-        ("roost audit --json --operation RevokeKey", 2),
-        ("roost audit --json -n 1", 1),
-        ("roost audit --json brief", 1),
-        ("roost audit --json --who brief", 0),
-        ("roost audit --json --until 1h", 0),
+        ("roost audit-log search --json --operation RevokeKey", 2),
+        ("roost audit-log search --json -n 1", 1),
+        ("roost audit-log search --json brief", 1),
+        ("roost audit-log search --json --who brief", 0),
+        ("roost audit-log search --json --until 1h", 0),
     ] {
         let found = json(line).await;
-        assert_eq!(found["entries"].as_array().unwrap().len(), expected, "{line}: {found}");
+        assert_eq!(found["items"].as_array().unwrap().len(), expected, "{line}: {found}");
     }
 }

@@ -90,8 +90,8 @@ async fn originals_that_are_not_cleaned_are_served_to_their_owner_only() {
         (b"We meet at ", 200),
     ];
     let [of_ann, of_ben] = [&ann, &ben].map(|it| format!("Authorization: Bearer {}", it.token));
-    let chat = does(&rig, &ann, &format!("PUT /v1/me/conversations/{}", ben.id), Value::Null).await;
-    let write = format!("POST /v1/conversations/{}/messages", chat.field("conversation"));
+    let chat = does(&rig, &ann, &format!("PUT /v2/me/conversations/{}", ben.id), Value::Null).await;
+    let write = format!("POST /v2/conversations/{}/messages", chat.field("conversation"));
     for (start, status) in starts {
         let file = processed(&rig, &ann, "a", &[start, PLACE].concat()).await;
         if file["state"] == "ready" {

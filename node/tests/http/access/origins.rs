@@ -16,7 +16,7 @@ const FRIEND: &str = "https://friend.example";
 
 /// What a browser asks before it sends a request of a page.
 fn preflight(origin: &str) -> Ask {
-    ask("OPTIONS /v1/me/feed")
+    ask("OPTIONS /v2/me/feed")
         .header(format!("Origin: {origin}"))
         .header("Access-Control-Request-Method: POST")
         .header("Access-Control-Request-Headers: authorization,content-type,idempotency-key")
@@ -47,7 +47,7 @@ async fn browsers_learn_which_pages_may_call_the_api() {
         assert_eq!(answer.header(name), Some(expected), "{name}");
     }
     // A refusal can be read as well.
-    for (path, status) in [("/livez", 200), ("/v1/me", 401), ("/v1/nothing", 404)] {
+    for (path, status) in [("/livez", 200), ("/v2/me", 401), ("/v2/nothing", 404)] {
         let asked = |origin: &str| ask(&format!("GET {path}")).header(format!("Origin: {origin}"));
         let answer = rig.send(asked(FRIEND)).await;
         assert_eq!((answer.status, answer.header("vary")), (status, Some("Origin")), "{answer:?}");

@@ -21,7 +21,7 @@ use crate::socket::Socket;
 
 /// Creates the user `7`, and issues a token.
 async fn issue(rig: &Rig, ttl_seconds: u32) -> String {
-    let create = ask("PUT /v1/operator/users/7").token(&rig.operator);
+    let create = ask("PUT /v2/operator/users/7").token(&rig.operator);
     assert_eq!(outcome(&rig.send(create).await), "ok");
     send(rig, &rig.operator, "POST users/7/tokens", json!({ "ttl_seconds": ttl_seconds }))
         .await
@@ -29,7 +29,7 @@ async fn issue(rig: &Rig, ttl_seconds: u32) -> String {
 }
 
 async fn becomes(rig: &Rig, token: &str, expected: &str) {
-    let now = async || outcome(&send(rig, token, "GET /v1/me", NONE).await);
+    let now = async || outcome(&send(rig, token, "GET /v2/me", NONE).await);
     until("the token has its outcome", async || matching(now().await, |it| it == expected)).await;
 }
 
@@ -55,13 +55,13 @@ async fn an_external_id_has_one_account_until_it_is_deleted() {
         ("POST users/b/tokens", json!({}), "user_unknown"),
         (tokens, json!({ "ttl_seconds": 0 }), "token_ttl"),
         (tokens, json!({ "ttl_seconds": 86_401 }), "token_ttl"),
-        ("POST /v1/sessions", json!({ "handle": "ann", "password": "" }), "credentials_wrong"),
+        ("POST /v2/sessions", json!({ "handle": "ann", "password": "" }), "credentials_wrong"),
     ] {
         assert_eq!(outcome(&send(&rig, &key, line, body).await), expected, "{line}");
     }
     for end in ["DELETE users/a%7Cb%2F1/tokens", "DELETE users/a%7Cb%2F1"] {
         let token = send(&rig, &key, tokens, json!({})).await.field("token");
-        assert_eq!(send(&rig, &token, "GET /v1/me", NONE).await.json()["custom"], fields["custom"]);
+        assert_eq!(send(&rig, &token, "GET /v2/me", NONE).await.json()["custom"], fields["custom"]);
         assert_eq!(send(&rig, &key, end, NONE).await.status, 204);
         becomes(&rig, &token, "token_invalid").await;
     }
@@ -74,13 +74,13 @@ async fn a_server_acts_for_its_own_users_only_and_is_audited() {
     let rig = rig().await;
     let (token, member) = (issue(&rig, 600).await, rig.register("bob").await);
     let (key, other) = (Key::new(&rig, &["users"]).await, Key::new(&rig, &["audit"]).await);
-    let patch = "PATCH /v1/me/profile";
+    let patch = "PATCH /v2/me/profile";
     for (secret, user, line, expected) in [
         (&other.secret, "7", patch, "scope_missing"),
         (&member.token, "7", patch, "scope_missing"),
         (&key.secret, member.id.as_str(), patch, "user_unknown"),
         (&key.secret, "7 8", patch, "invalid_input"),
-        (&key.secret, "7", "PUT /v1/operator/users/8", "acting_unsupported"),
+        (&key.secret, "7", "PUT /v2/operator/users/8", "acting_unsupported"),
         (&member.token, "7", "POST /files/upload?name=a", "scope_missing"),
         (&key.secret, "7", "POST /files/upload?name=a", "ok"),
         (&key.secret, "7", "PUT /v2/drive/content?path=/a", "ok"),
@@ -90,10 +90,10 @@ async fn a_server_acts_for_its_own_users_only_and_is_audited() {
         let answer = rig.send(request.json(r#"{"about":"Hello"}"#)).await;
         assert_eq!(outcome(&answer), expected, "{user} {line}");
     }
-    assert_eq!(rig.send(ask("GET /v1/me").header("Roost-Act-As: 7")).await.status, 401);
-    assert_eq!(send(&rig, &token, "GET /v1/me/profile", NONE).await.field("about"), "Hello");
+    assert_eq!(rig.send(ask("GET /v2/me").header("Roost-Act-As: 7")).await.status, 401);
+    assert_eq!(send(&rig, &token, "GET /v2/me/profile", NONE).await.field("about"), "Hello");
     assert_eq!(
-        send(&rig, &token, "GET /v1/drive/content?path=/a", NONE).await.field("about"),
+        send(&rig, &token, "GET /v2/drive/content?path=/a", NONE).await.field("about"),
         "Hello"
     );
     for operation in ["PatchProfile", "UploadDriveFile", "UploadFile"] {
@@ -108,16 +108,16 @@ async fn a_server_acts_for_its_own_users_only_and_is_audited() {
 async fn a_patch_changes_only_what_it_names() {
     let rig = rig().await;
     let token = issue(&rig, 600).await;
-    for (method, body, expected) in [
-        ("PATCH", json!({ "about": "a", "is_locked": true }), json!(["a", true, null])),
-        ("PATCH", json!({ "custom": { "b": null } }), json!(["a", true, { "b": null }])),
-        ("PATCH", json!({ "about": null }), json!([null, true, { "b": null }])),
-        ("PATCH", json!({ "about": "\u{7}", "custom": {} }), json!([null, true, { "b": null }])),
-        ("PUT", json!({ "is_locked": false }), json!([null, false, { "b": null }])),
-        ("PATCH", json!({ "custom": null }), json!([null, false, null])),
+    for (body, expected) in [
+        (json!({ "about": "a", "is_locked": true }), json!(["a", true, null])),
+        (json!({ "custom": { "b": null } }), json!(["a", true, { "b": null }])),
+        (json!({ "about": null }), json!([null, true, { "b": null }])),
+        (json!({ "about": "\u{7}", "custom": {} }), json!([null, true, { "b": null }])),
+        (json!({ "is_locked": false }), json!([null, false, { "b": null }])),
+        (json!({ "custom": null }), json!([null, false, null])),
     ] {
-        let answer = send(&rig, &token, &format!("{method} /v1/me/profile"), body).await;
-        let it = send(&rig, &token, "GET /v1/me/profile", NONE).await.json();
+        let answer = send(&rig, &token, "PATCH /v2/me/profile", body).await;
+        let it = send(&rig, &token, "GET /v2/me/profile", NONE).await.json();
         assert_eq!(json!([it["about"], it["is_locked"], it["custom"]]), expected, "{answer:?}");
     }
 }
@@ -127,8 +127,8 @@ async fn a_session_is_refreshed_marked_and_ended_with_both_its_tokens() {
     let rig = rig().await;
     let (short, old) = (issue(&rig, 86_400).await, rig.register("ann").await.token);
     let log_in = json!({ "handle": "ann", "password": "correct horse" });
-    let other = rig.send(ask("POST /v1/sessions").json(log_in.to_string())).await.field("token");
-    let refresh = |token: &str| ask("POST /v1/me/session/refresh").token(token);
+    let other = rig.send(ask("POST /v2/sessions").json(log_in.to_string())).await.field("token");
+    let refresh = |token: &str| ask("POST /v2/me/session/refresh").token(token);
     let new = rig.send(refresh(&old).key("a")).await.field("token");
     assert_eq!(rig.send(refresh(&old).key("a")).await.field("token"), new);
     for token in [&old, &short] {
@@ -138,13 +138,13 @@ async fn a_session_is_refreshed_marked_and_ended_with_both_its_tokens() {
     assert_eq!(rig.send(refresh(&new).json(named)).await.code(), "unknown_field");
     for (token, expected) in [(&old, [false, true]), (&new, [false, true]), (&other, [true, false])]
     {
-        let list = send(&rig, token, "GET /v1/me/sessions", NONE).await.json();
-        let marks = list["sessions"].as_array().unwrap().iter().map(|it| it["is_current"] == true);
+        let list = send(&rig, token, "GET /v2/me/sessions", NONE).await.json();
+        let marks = list["items"].as_array().unwrap().iter().map(|it| it["is_current"] == true);
         assert_eq!(marks.collect::<Vec<_>>(), expected);
     }
-    assert_eq!(send(&rig, &new, "DELETE /v1/me/session", NONE).await.status, 204);
+    assert_eq!(send(&rig, &new, "DELETE /v2/me/session", NONE).await.status, 204);
     for (token, expected) in [(&old, "token_invalid"), (&new, "token_invalid"), (&other, "ok")] {
-        assert_eq!(outcome(&send(&rig, token, "GET /v1/me", NONE).await), expected);
+        assert_eq!(outcome(&send(&rig, token, "GET /v2/me", NONE).await), expected);
     }
 }
 
@@ -167,7 +167,7 @@ async fn only_an_upload_in_one_request_outlasts_its_token_without_a_new_one() {
     for (line, expected) in [
         (&*patch, "token_expired"),
         ("POST /files/upload", "201 Created"),
-        ("PUT /v1/drive/content?path=/a", "201 Created"),
+        ("PUT /v2/drive/content?path=/a", "201 Created"),
     ] {
         let mut stream = TcpStream::connect(rig.address).await.unwrap();
         let head = format!(
@@ -188,7 +188,7 @@ async fn only_an_upload_in_one_request_outlasts_its_token_without_a_new_one() {
     assert_eq!(rig.send(tus(&format!("HEAD {upload}"))).await.header("upload-offset"), Some("4"));
     assert_eq!(idle.ended().await, Some(3005));
     let reply = renewed.rpc(2, "ListSessions", json!({})).await;
-    assert_eq!(reply["rpc"]["data"]["sessions"][0]["is_current"], true, "{reply}");
+    assert_eq!(reply["rpc"]["data"]["items"][0]["is_current"], true, "{reply}");
 }
 
 #[tokio::test]
@@ -209,13 +209,13 @@ async fn the_jwt_of_a_provider_stands_for_the_account_of_its_subject() {
 
     let token = sign("shop", now + 600);
     becomes(&rig, &token, "ok").await;
-    let me = send(&rig, &token, "GET /v1/me", NONE).await;
+    let me = send(&rig, &token, "GET /v2/me", NONE).await;
     assert_eq!(me.field("display_name"), format!("Ann Lee {}", "語".repeat(42)));
     assert_eq!(
         send(&rig, &rig.operator, "GET users/7", NONE).await.field("user"),
         me.field("user")
     );
-    assert_eq!(send(&rig, &token, "DELETE /v1/me/session", NONE).await.code(), "session_missing");
+    assert_eq!(send(&rig, &token, "DELETE /v2/me/session", NONE).await.code(), "session_missing");
 
     let user: UserId = me.field("user").parse().unwrap();
     call(&rig.client, &user, &SetStanding { standing: Standing::Suspended })
@@ -224,7 +224,7 @@ async fn the_jwt_of_a_provider_stands_for_the_account_of_its_subject() {
         .unwrap();
     becomes(&rig, &token, "token_invalid").await;
     for request in
-        [ask("POST /v1/operator/users/7/tokens"), ask("GET /v1/me").header("Roost-Act-As: 7")]
+        [ask("POST /v2/operator/users/7/tokens"), ask("GET /v2/me").header("Roost-Act-As: 7")]
     {
         assert_eq!(rig.send(request.token(&rig.operator)).await.code(), "account_suspended");
     }

@@ -22,7 +22,7 @@ fn tag<'a>(page: &'a str, name: &str) -> Option<&'a str> {
 
 /// Publishes a post, and returns its id.
 async fn publish(rig: &Rig, user: &User, post: Value) -> String {
-    let answer = rig.send(ask("POST /v1/me/feed").token(&user.token).json(post.to_string())).await;
+    let answer = rig.send(ask("POST /v2/posts").token(&user.token).json(post.to_string())).await;
     assert_eq!(answer.status, 201, "{answer:?}");
     answer.field("post")
 }
@@ -35,9 +35,9 @@ async fn public_posts_and_profiles_have_previews() {
 
     let file = processed(&rig, &ann, "a.jpg", &photo(60, 40)).await;
     let (name, about) = ("\u{202E}</title>\"Ann\"", "Birds &\n<b>tea</b>");
-    let profile =
-        json!({ "display_name": name, "about": about, "avatar": file["file"], "is_locked": false });
-    let put = rig.send(ask("PUT /v1/me/profile").token(&ann.token).json(profile.to_string())).await;
+    let profile = json!({ "display_name": name, "about": about, "avatar": file["file"] });
+    let put =
+        rig.send(ask("PATCH /v2/me/profile").token(&ann.token).json(profile.to_string())).await;
     assert!(put.status < 300, "{put:?}");
     let title = "&lt;/title&gt;&quot;Ann&quot; (@ann)";
     let picture = |size| format!("http://test{}", address(&file, size));
@@ -87,7 +87,7 @@ async fn private_deleted_and_missing_posts_get_the_same_page() {
     let deleted = publish(&rig, &ann, json!({ "body": "Deleted" })).await;
     let path = format!("/u/ann/{deleted}");
     assert_eq!(tag(&page(&rig, &path, &[]).await, "og:description"), Some("Deleted"));
-    let answer = rig.send(ask(&format!("DELETE /v1/me/posts/{deleted}")).token(&ann.token)).await;
+    let answer = rig.send(ask(&format!("DELETE /v2/posts/{deleted}")).token(&ann.token)).await;
     assert!(answer.status < 300, "{answer:?}");
 
     let mut paths = vec![path, format!("/u/ben/{public}"), format!("/u/nobody/{public}")];

@@ -27,11 +27,11 @@ enum Rule {
 /// The first row that fits a path counts. `*` stands for any rest.
 const RULES: &[(Rule, &[&str])] = &[
     (Rule::Open, &["/v2/openapi.json"]),
-    (Rule::Open, &["/", "/console", "/docs", "/livez", "/openapi.json", "/readyz", "/v1/site"]),
-    (Rule::Open, &["/v1/accounts", "/v1/password-resets", "/v1/reset-links*", "/v1/sessions"]),
-    (Rule::Open, &["/session", "/u/*", "/oidc/*", "/v1/identity-sessions", "/v1/login-providers"]),
+    (Rule::Open, &["/", "/console", "/docs", "/livez", "/openapi.json", "/readyz", "/v2/site"]),
+    (Rule::Open, &["/v2/accounts", "/v2/password-resets", "/v2/reset-links*", "/v2/sessions"]),
+    (Rule::Open, &["/session", "/u/*", "/oidc/*", "/v2/identity-sessions", "/v2/login-providers"]),
     // Flags that are not public need a key, as the tests of the gateway show.
-    (Rule::Open, &["/ofrep/*", "/v1/previews*"]),
+    (Rule::Open, &["/ofrep/*", "/v2/previews*"]),
     // They take events, and need a key of the warehouse.
     (Rule::Open, &["/batch", "/capture", "/e", "/i/*", "/v1/batch"]),
     (Rule::Open, &["/v1/alias", "/v1/group", "/v1/identify", "/v1/page", "/v1/screen"]),
@@ -44,31 +44,31 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Staff, &["/api", "/api/{method}"]),
     (Rule::File, &["/video/*"]),
     // The routes of the test rig.
-    (Rule::Open, &["/v1/test/*"]),
-    (Rule::Open, &["/l/{code}", "/v1/ids*", "/v1/links/{code}/qr", "/v1/notifications/*"]),
-    (Rule::Open, &["/v1/channels", "/v1/handles/{handle}", "/v1/users", "/v1/users/{user}"]),
-    (Rule::Own, &["/files/upload", "/v1/conversations", "/v1/me", "/v1/me/*", "/v1/polls"]),
-    (Rule::Own, &["/v1/presence", "/v1/reports", "/v1/users/{user}/relationship"]),
-    (Rule::Own, &["/v1/public/posts", "/v1/tags/{tag}/posts", "/v1/trends/*"]),
+    (Rule::Open, &["/v2/test/*"]),
+    (Rule::Open, &["/l/{code}", "/v2/ids*", "/v2/links/{code}/qr", "/v2/notifications/*"]),
+    (Rule::Open, &["/v2/channels", "/v2/handles/{handle}", "/v2/users", "/v2/users/{user}"]),
+    (Rule::Own, &["/files/upload", "/v2/conversations", "/v2/me", "/v2/me/*", "/v2/polls"]),
+    (Rule::Own, &["/v2/presence", "/v2/reports", "/v2/users/{user}/relationship"]),
+    (Rule::Own, &["/v2/public/posts", "/v2/tags/{tag}/posts", "/v2/trends/*"]),
     // Each hit passes the rule of its kind, as the module `search` tests.
-    (Rule::Own, &["/v1/search", "/v1/suggestions"]),
+    (Rule::Own, &["/v2/search", "/v2/suggestions"]),
     // A request with `share` passes the rule of the drive, as the module `drive` tests.
-    (Rule::Own, &["/files/download", "/files/list_revisions", "/v1/drive/*"]),
-    (Rule::Staff, &["/metrics", "/v1/moderation/*", "/v1/operator/*"]),
+    (Rule::Own, &["/files/download", "/files/list_revisions", "/v2/drive/*"]),
+    (Rule::Staff, &["/metrics", "/v2/moderation/*", "/v2/operator/*"]),
     // These also answer to the ingest token.
     (Rule::Staff, &["/v1/logs", "/v1/metrics", "/v1/traces"]),
     // Keys, leases and watches also answer to an access key of the store, as the module `stores` tests.
-    (Rule::Staff, &["/v1/stores*"]),
-    (Rule::File, &["/media/*", "/v1/users/{user}/files/*", "/v1/videos/*"]),
-    (Rule::Readers, &["/v1/conversations/*", "/v1/polls/*", "/v1/users/{user}/posts/*"]),
+    (Rule::Staff, &["/v2/stores*"]),
+    (Rule::File, &["/media/*", "/v2/users/{user}/files/*", "/v2/videos/*"]),
+    (Rule::Readers, &["/v2/conversations/*", "/v2/polls/*", "/v2/users/{user}/posts/*"]),
     // The list passes the rule of posts, as the module `things` tests.
-    (Rule::Own, &["/v1/posts"]),
-    (Rule::Readers, &["/v1/posts/*"]),
-    (Rule::Unblocked, &["/v1/users/{user}/*"]),
+    (Rule::Own, &["/v2/posts"]),
+    (Rule::Readers, &["/v2/posts/*"]),
+    (Rule::Unblocked, &["/v2/users/{user}/*"]),
 ];
 
 /// Routes that take back what the caller has done, which stays possible without access.
-const UNDOING: [&str; 1] = ["Unreact"];
+const UNDOING: [&str; 1] = ["RemovePostReaction"];
 
 fn rule(path: &str) -> Option<Rule> {
     let fits =
@@ -104,16 +104,16 @@ async fn every_route_has_a_rule_and_keeps_it() {
     let rig = rig().await;
     let [ann, stranger, blocked] = three(&rig).await;
     let open = json!({ "question": "Tea?", "choices": ["yes", "no"], "lasting_seconds": 600 });
-    let poll = ann.does("POST /v1/polls", open).await["poll"].take();
+    let poll = ann.does("POST /v2/polls", open).await["poll"].take();
     let post =
         json!({ "body": "Hush", "visibility": "followers", "attachments": [{ "poll": poll }] });
-    let post = ann.does("POST /v1/me/feed", post).await["post"].take();
+    let post = ann.does("POST /v2/posts", post).await["post"].take();
     let group = ann.gathers("group", &[]).await;
     let seq = ann.says(&group, "Hush").await;
-    ann.does(&format!("PUT /v1/me/blocks/{}", blocked.id), NONE).await;
-    blocked.is_refused_soon(&format!("GET /v1/users/{}/counts", ann.id), "user_blocked").await;
+    ann.does(&format!("PUT /v2/me/blocks/{}", blocked.id), NONE).await;
+    blocked.is_refused_soon(&format!("GET /v2/users/{}/counts", ann.id), "user_blocked").await;
     let id = poll.as_str().expect("an id");
-    stranger.is_refused_soon(&format!("GET /v1/polls/{id}"), "poll_unknown").await;
+    stranger.is_refused_soon(&format!("GET /v2/polls/{id}"), "poll_unknown").await;
     let values = json!({
         "body": "Hello", "choice": 0, "client_id": "1", "comment": post, "conversation": group.rsplit('/').next(),
         "emoji": "👍", "is_listed": true, "is_muted": true, "poll": poll, "post": post, "reaction": "like",

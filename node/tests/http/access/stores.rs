@@ -12,25 +12,25 @@ use super::keys::{Key, outcome};
 async fn operators_create_list_change_and_delete_stores() {
     let site = Site::start().await;
     let cases = [
-        ("POST /v1/stores", json!({ "store": "b", "layout": "sharded" }), 201),
-        ("POST /v1/stores", json!({ "store": "a", "durability": "volatile" }), 201),
-        ("POST /v1/stores", json!({ "store": "a" }), 409),
-        ("POST /v1/stores", json!({ "store": "A b" }), 422),
-        ("POST /v1/stores", json!({ "store": "c", "eviction": "lfu" }), 422),
-        ("PUT /v1/stores/a", json!({ "memory_bytes_max": 5 }), 422),
-        ("PUT /v1/stores/b", json!({ "eviction": "lfu" }), 422),
-        ("PUT /v1/stores/a", json!({ "eviction": "lfu" }), 200),
-        ("DELETE /v1/stores/c", Value::Null, 404),
+        ("POST /v2/stores", json!({ "store": "b", "layout": "sharded" }), 201),
+        ("POST /v2/stores", json!({ "store": "a", "durability": "volatile" }), 201),
+        ("POST /v2/stores", json!({ "store": "a" }), 409),
+        ("POST /v2/stores", json!({ "store": "A b" }), 422),
+        ("POST /v2/stores", json!({ "store": "c", "eviction": "lfu" }), 422),
+        ("PUT /v2/stores/a", json!({ "memory_bytes_max": 5 }), 422),
+        ("PUT /v2/stores/b", json!({ "eviction": "lfu" }), 422),
+        ("PUT /v2/stores/a", json!({ "eviction": "lfu" }), 200),
+        ("DELETE /v2/stores/c", Value::Null, 404),
     ];
     for (line, body, expected) in cases {
         assert_eq!(site.operate(line, &body).await.status, expected, "{line} {body}");
     }
-    let page = site.operate("GET /v1/stores?limit=1", &Value::Null).await.json();
-    assert_eq!((&page["stores"][0]["eviction"], &page["next"]), (&json!("lfu"), &json!("b")));
+    let page = site.operate("GET /v2/stores?limit=1", &Value::Null).await.json();
+    assert_eq!((&page["items"][0]["eviction"], &page["next"]), (&json!("lfu"), &json!("b")));
 
     let token = site.rig.register("ann").await.token;
-    assert_eq!(site.rig.send(ask("GET /v1/stores").token(&token)).await.status, 404);
-    let key = site.rig.send(ask("GET /v1/stores/a/keys/k").token(&token)).await;
+    assert_eq!(site.rig.send(ask("GET /v2/stores").token(&token)).await.status, 404);
+    let key = site.rig.send(ask("GET /v2/stores/a/keys/k").token(&token)).await;
     assert_eq!(key.code(), "store_access_denied");
 }
 
@@ -53,12 +53,12 @@ async fn an_access_key_opens_its_store_alone() {
     ];
     site.stranger().await.check(&cases).await;
     for secret in [&other, &forged] {
-        let asked = ask("GET /v1/stores/a/keys/k").header(format!("X-Api-Key: {secret}"));
+        let asked = ask("GET /v2/stores/a/keys/k").header(format!("X-Api-Key: {secret}"));
         assert_eq!(site.rig.send(asked).await.status, 401);
     }
 
     for (store, secret) in [("a", &one), ("b", &other)] {
-        let put = ask(&format!("PUT /v1/stores/{store}/keys/i")).json(r#"{"value": "1"}"#);
+        let put = ask(&format!("PUT /v2/stores/{store}/keys/i")).json(r#"{"value": "1"}"#);
         let put = put.header(format!("X-Api-Key: {secret}")).header("Idempotency-Key: first");
         assert_eq!(site.rig.send(put).await.status, 200, "each has its own idempotency keys");
     }
@@ -75,7 +75,7 @@ async fn an_access_key_opens_its_store_alone() {
         ("EVAL \"return redis.call('get', 'k')\" 0", "1"),
     ];
     site.client(&reader).await.check(&cases).await;
-    let delete = ask("DELETE /v1/stores/a/keys/k").header(format!("X-Api-Key: {reader}"));
+    let delete = ask("DELETE /v2/stores/a/keys/k").header(format!("X-Api-Key: {reader}"));
     assert_eq!(site.rig.send(delete).await.code(), "store_read_only");
 }
 
@@ -88,12 +88,12 @@ async fn connections_end_with_their_key_and_with_their_store() {
     blocked.send("BLPOP q 0\r\n").await;
     staying.await_blocked(1).await;
 
-    site.operate(&format!("DELETE /v1/stores/a/access-keys/{id}"), &Value::Null).await;
+    site.operate(&format!("DELETE /v2/stores/a/access-keys/{id}"), &Value::Null).await;
     assert_eq!([subscriber.read().await, blocked.read().await], [CLOSED; 2]);
     site.stranger().await.check(&[(&format!("AUTH {secret}"), "-WRONGPASS")]).await;
     staying.check(&[("PUBLISH c m", "0"), ("RPUSH q job", "1"), ("LLEN q", "1")]).await;
 
-    site.operate("DELETE /v1/stores/a", &Value::Null).await;
+    site.operate("DELETE /v2/stores/a", &Value::Null).await;
     assert_eq!(staying.read().await, CLOSED);
     site.client(&site.create("a", json!({})).await).await.check(&[("DBSIZE", "0")]).await;
 }
@@ -115,19 +115,19 @@ async fn a_key_of_the_keyring_opens_its_stores_until_it_is_revoked() {
     let http =
         async |line: &str| rig.send(ask(line).header(format!("X-Api-Key: {}", key.secret))).await;
     for (line, expected) in [
-        ("DELETE /v1/stores/a/keys/k", "ok"),
-        ("GET /v1/stores/b/keys", "ok"),
-        ("DELETE /v1/stores/b/keys/k", "scope_missing"),
-        ("GET /v1/stores/c/keys", "scope_missing"),
+        ("DELETE /v2/stores/a/keys/k", "ok"),
+        ("GET /v2/stores/b/keys", "ok"),
+        ("DELETE /v2/stores/b/keys/k", "scope_missing"),
+        ("GET /v2/stores/c/keys", "scope_missing"),
     ] {
         assert_eq!(outcome(&http(line).await), expected, "{line}");
     }
     assert_eq!(
-        outcome(&rig.send(ask("DELETE /v1/stores/a").token(&key.secret)).await),
+        outcome(&rig.send(ask("DELETE /v2/stores/a").token(&key.secret)).await),
         "scope_missing"
     );
 
-    let watch = "GET /v1/stores/a/watch?key=k";
+    let watch = "GET /v2/stores/a/watch?key=k";
     let watch = format!("{watch}&tag={}", http(watch).await.field("tag"));
     let (watched, ()) = tokio::join!(http(&watch), async {
         client.send("BLPOP q 0\r\n").await;
@@ -137,10 +137,11 @@ async fn a_key_of_the_keyring_opens_its_stores_until_it_is_revoked() {
     assert_eq!([outcome(&watched), client.read().await], ["token_invalid", CLOSED]);
 
     // The store's own keys are in the same list.
-    let listed = site.operate("GET /v1/operator/keys", &Value::Null).await.json()["keys"][1].take();
+    let listed =
+        site.operate("GET /v2/operator/keys", &Value::Null).await.json()["items"][1].take();
     assert_eq!((&listed["kind"], &listed["scopes"]), (&json!("store_key"), &json!(["stores:a"])));
     site.operate(
-        &format!("DELETE /v1/operator/keys/{}", listed["id"].as_str().unwrap()),
+        &format!("DELETE /v2/operator/keys/{}", listed["id"].as_str().unwrap()),
         &Value::Null,
     )
     .await;

@@ -13,7 +13,7 @@ use super::files::{becomes, does, three};
 /// Finalizes the upgrade, and waits until all shards write the new release.
 pub(crate) async fn finalize(rig: &Rig) {
     let body = json!({ "release": Release::NEWEST.0 }).to_string();
-    let request = || ask("PUT /v1/operator/release").token(&rig.operator).json(&body);
+    let request = || ask("PUT /v2/operator/release").token(&rig.operator).json(&body);
     until("it is finalized", async || rig.send(request()).await.status == 204).await;
     let are_new = async || {
         let mut shards = rig.client.router().all_hosted().into_iter().filter(|it| it.0 != META);
@@ -26,11 +26,11 @@ pub(crate) async fn finalize(rig: &Rig) {
 async fn earlier_posts_of_a_locked_account_become_private() {
     let rig = Rig::of_previous_release(&quick()).await;
     let ann = rig.register("ann").await;
-    let post = does(&rig, &ann, "POST /v1/me/feed", json!({ "body": "Hi" })).await.field("post");
-    does(&rig, &ann, "PUT /v1/me/profile", json!({ "is_locked": true })).await;
+    let post = does(&rig, &ann, "POST /v2/posts", json!({ "body": "Hi" })).await.field("post");
+    does(&rig, &ann, "PATCH /v2/me/profile", json!({ "is_locked": true })).await;
 
     finalize(&rig).await;
-    becomes(&rig, None, &[format!("/v1/users/{}/posts/{post}", ann.id)], 404).await;
+    becomes(&rig, None, &[format!("/v2/posts/{post}")], 404).await;
     rig.stop().await;
 }
 
@@ -40,7 +40,7 @@ async fn earlier_accounts_get_broadcasts_to_all() {
     three(&rig).await;
 
     finalize(&rig).await;
-    let all = || ask("GET /v1/operator/notifications/topics/all/broadcasts").token(&rig.operator);
+    let all = || ask("GET /v2/operator/notifications/topics/all/broadcasts").token(&rig.operator);
     until("all accounts get broadcasts", async || rig.send(all()).await.json()["users"] == 3).await;
     rig.stop().await;
 }

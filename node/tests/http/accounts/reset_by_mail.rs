@@ -18,9 +18,9 @@ use crate::accounts::standing::{problem, set};
 use crate::objects::create_key;
 use crate::posts::{becomes, done, get, refused};
 
-const ADDRESS: &str = "/v1/me/mail-address";
-const SUPPORT: &str = "/v1/notifications/mail";
-const TARGETS: &str = "/v1/me/notifications/targets";
+const ADDRESS: &str = "/v2/me/mail-address";
+const SUPPORT: &str = "/v2/notifications/mail";
+const TARGETS: &str = "/v2/me/notifications/targets";
 
 /// A node with a mail server.
 struct Site {
@@ -78,7 +78,7 @@ impl Site {
 
     async fn request(&self, account: &str) {
         let answer =
-            send(&self.rig, "POST /v1/reset-links", "", &json!({ "account": account })).await;
+            send(&self.rig, "POST /v2/reset-links", "", &json!({ "account": account })).await;
         assert_eq!((answer.status, answer.text()), (204, ""), "{account}");
     }
 
@@ -93,7 +93,7 @@ impl Site {
 
     async fn redeem(&self, token: &str, password: &str) -> Answer {
         let body = json!({ "token": token, "password": password });
-        send(&self.rig, "POST /v1/reset-links/redemption", "", &body).await
+        send(&self.rig, "POST /v2/reset-links/redemption", "", &body).await
     }
 }
 
@@ -124,12 +124,12 @@ async fn a_link_sets_a_password_once_and_leaves_the_second_factor_on() {
     }
 
     let rig = &site.rig;
-    answered(rig, "GET /v1/me", &ann.token, 401).await;
+    answered(rig, "GET /v2/me", &ann.token, 401).await;
     assert_eq!(log_in(rig, "ann", "correct horse").await.code(), "credentials_wrong");
     assert_eq!(log_in(rig, "ann", "battery staple").await.code(), "second_factor_required");
     let body = json!({ "handle": "ann", "password": "battery staple", "code": codes[0] });
-    let ann = User { token: send(rig, "POST /v1/sessions", "", &body).await.field("token"), ..ann };
-    becomes(rig, &ann, "/v1/me/access-keys", ("/access_keys", json!([]))).await;
+    let ann = User { token: send(rig, "POST /v2/sessions", "", &body).await.field("token"), ..ann };
+    becomes(rig, &ann, "/v2/me/access-keys", ("/items", json!([]))).await;
 }
 
 #[tokio::test]
@@ -181,7 +181,7 @@ async fn a_site_without_a_mail_server_says_so() {
     let ann = rig.register("ann").await;
     let missing = (409, "mail_not_configured".to_owned());
     for account in ["ann", "nobody", "ann@example.org"] {
-        let answer = send(&rig, "POST /v1/reset-links", "", &json!({ "account": account })).await;
+        let answer = send(&rig, "POST /v2/reset-links", "", &json!({ "account": account })).await;
         assert_eq!(problem(&answer), missing, "{account}");
     }
     let put = json!({ "target": ann.id, "password": "correct horse" });

@@ -11,7 +11,7 @@ use crate::accounts::sessions::{log_in, send};
 use crate::accounts::standing::problem;
 use crate::posts::{done, get, refused};
 
-const FACTOR: &str = "/v1/me/second-factor";
+const FACTOR: &str = "/v2/me/second-factor";
 
 /// An authenticator app.
 pub(crate) struct App {
@@ -60,7 +60,7 @@ fn recovery_codes(answer: &Answer) -> Vec<String> {
 
 async fn with_code(rig: &Rig, password: &str, code: &str) -> Answer {
     let body = json!({ "handle": "ann", "password": password, "code": code });
-    send(rig, "POST /v1/sessions", "", &body).await
+    send(rig, "POST /v2/sessions", "", &body).await
 }
 
 #[tokio::test]
@@ -93,7 +93,7 @@ async fn a_log_in_needs_the_password_and_an_unused_code() {
     let rig = rig().await;
     let register = || {
         let body = json!({ "handle": "ann", "password": "correct horse" }).to_string();
-        ask("POST /v1/accounts").header("Idempotency-Key: ann").json(body)
+        ask("POST /v2/accounts").header("Idempotency-Key: ann").json(body)
     };
     let registered = rig.send(register()).await;
     let ann = User { id: registered.field("user"), token: registered.field("token") };
@@ -115,7 +115,7 @@ async fn a_log_in_needs_the_password_and_an_unused_code() {
     assert_eq!(with_code(&rig, "correct horse", &codes[1]).await.status, 201);
 
     let change = json!({ "old": "correct horse", "new": "battery staple" });
-    assert_eq!(send(&rig, "PUT /v1/me/password", &ann.token, &change).await.status, 200);
+    assert_eq!(send(&rig, "PUT /v2/me/password", &ann.token, &change).await.status, 200);
     assert_eq!(log_in(&rig, "ann", "battery staple").await.code(), "second_factor_required");
     rig.stop().await;
 }
@@ -128,7 +128,7 @@ async fn another_password_cancels_a_set_up() {
         let mut app = App::set_up(&rig, &user).await;
         let change =
             json!({ "old": "correct horse", "new": "new horse", "keep_sessions": keep_sessions });
-        let token = send(&rig, "PUT /v1/me/password", &user.token, &change).await.field("token");
+        let token = send(&rig, "PUT /v2/me/password", &user.token, &change).await.field("token");
         let code = json!({ "code": app.code() });
         let confirmed = send(&rig, &format!("POST {FACTOR}/confirmation"), &token, &code).await;
         assert_eq!(confirmed.code(), "second_factor_off", "{handle}");
@@ -166,7 +166,7 @@ async fn the_password_or_the_operator_removes_a_second_factor() {
     assert_eq!(log_in(&rig, "ann", "correct horse").await.status, 201);
 
     App::turn_on(&rig, &ann).await;
-    let clear = "DELETE /v1/operator/accounts/ann/second-factor";
+    let clear = "DELETE /v2/operator/accounts/ann/second-factor";
     assert_eq!(refused(&rig, &ann, clear, &Value::Null).await.1, "not_found");
     assert_eq!(rig.send(ask(clear).token(&rig.operator)).await.status, 204);
     assert_eq!(log_in(&rig, "ann", "correct horse").await.status, 201);

@@ -46,17 +46,17 @@ async fn an_account_is_unusable_until_it_is_active_again() {
     ];
     for (handle, standing, code) in cases {
         let user = rig.register(handle).await;
-        let profile = format!("GET /v1/users/{}", user.id);
+        let profile = format!("GET /v2/users/{}", user.id);
         let key = create_key(&rig, &user.token, json!({})).await;
         key_is(&rig, &key, ACCEPTED).await;
         let link = json!({ "url": "https://example.org", "code": format!("of{handle}") });
-        assert_eq!(send(&rig, "POST /v1/me/links", &user.token, &link).await.status, 201);
+        assert_eq!(send(&rig, "POST /v2/me/links", &user.token, &link).await.status, 201);
         let link = format!("GET /l/of{handle}");
         let mut socket = Socket::connected(&rig, &user.token).await;
 
         set(&rig, &user, standing).await;
         assert_eq!(socket.ended().await, Some(3500));
-        answered(&rig, "GET /v1/me", &user.token, 401).await;
+        answered(&rig, "GET /v2/me", &user.token, 401).await;
         answered(&rig, &profile, &bob.token, 404).await;
         answered(&rig, &link, &bob.token, 404).await;
         key_is(&rig, &key, REFUSED).await;
@@ -68,7 +68,7 @@ async fn an_account_is_unusable_until_it_is_active_again() {
         answered(&rig, &profile, &bob.token, 200).await;
         answered(&rig, &link, &bob.token, 302).await;
         assert_eq!(log_in(&rig, handle, "correct horse").await.status, 201);
-        answered(&rig, "GET /v1/me", &user.token, 401).await;
+        answered(&rig, "GET /v2/me", &user.token, 401).await;
     }
     rig.stop().await;
 }
@@ -85,9 +85,9 @@ async fn another_password_ends_sessions_and_access_keys_unless_they_are_kept() {
         let user = rig.register(handle).await;
         let key = create_key(&rig, &user.token, json!({})).await;
         (body["old"], body["new"]) = (json!("correct horse"), json!("battery staple"));
-        let token = send(&rig, "PUT /v1/me/password", &user.token, &body).await.field("token");
-        let listed = get(&rig, &User { token, ..user }, "/v1/me/sessions").await;
-        assert_eq!(listed["sessions"].as_array().map(Vec::len), Some(sessions), "{handle}");
+        let token = send(&rig, "PUT /v2/me/password", &user.token, &body).await.field("token");
+        let listed = get(&rig, &User { token, ..user }, "/v2/me/sessions").await;
+        assert_eq!(listed["items"].as_array().map(Vec::len), Some(sessions), "{handle}");
         key_is(&rig, &key, expected).await;
     }
     rig.stop().await;
@@ -98,11 +98,11 @@ async fn a_reset_deletes_access_keys() {
     let rig = rig().await;
     let ann = rig.register("ann").await;
     create_key(&rig, &ann.token, json!({})).await;
-    let line = "POST /v1/operator/accounts/ann/reset-code";
+    let line = "POST /v2/operator/accounts/ann/reset-code";
     let made = send(&rig, line, &rig.operator, &json!({})).await;
     let reset = json!({ "handle": "ann", "code": made.field("code"), "password": "new horse" });
-    assert_eq!(send(&rig, "POST /v1/password-resets", "", &reset).await.status, 204);
+    assert_eq!(send(&rig, "POST /v2/password-resets", "", &reset).await.status, 204);
     let ann = User { token: log_in(&rig, "ann", "new horse").await.field("token"), ..ann };
-    becomes(&rig, &ann, "/v1/me/access-keys", ("/access_keys", json!([]))).await;
+    becomes(&rig, &ann, "/v2/me/access-keys", ("/items", json!([]))).await;
     rig.stop().await;
 }

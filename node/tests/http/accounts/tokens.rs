@@ -6,7 +6,7 @@ use rig::{Rig, ask, rig};
 use serde_json::json;
 
 async fn status(rig: &Rig, token: &str) -> (u16, String) {
-    let answer = rig.send(ask("GET /v1/me").token(token)).await;
+    let answer = rig.send(ask("GET /v2/me").token(token)).await;
     let code = if answer.status == 200 { String::new() } else { answer.code() };
     (answer.status, code)
 }
@@ -57,7 +57,7 @@ async fn all_invalid_tokens_get_the_same_answer() {
         format!("Bearer  {}", alice.token),
     ] {
         let answer =
-            rig.send(ask("GET /v1/me").header(format!("Authorization: {authorization}"))).await;
+            rig.send(ask("GET /v2/me").header(format!("Authorization: {authorization}"))).await;
         assert_eq!((answer.status, answer.code()), invalid(), "{authorization}");
         assert_eq!(answer.header("www-authenticate"), Some("Bearer"));
         let id = answer.header("x-request-id").expect("every answer has one");
@@ -70,7 +70,7 @@ async fn all_invalid_tokens_get_the_same_answer() {
 async fn two_tokens_are_none() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
-    let answer = rig.send(ask("GET /v1/me").token(&alice.token).token(&alice.token)).await;
+    let answer = rig.send(ask("GET /v2/me").token(&alice.token).token(&alice.token)).await;
     assert_eq!((answer.status, answer.code()), invalid());
 }
 
@@ -79,7 +79,7 @@ async fn an_ended_session_proves_nothing_at_once() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
     let session = alice.token["roost_".len() + 26..][..26].to_owned();
-    let end = ask(&format!("DELETE /v1/me/sessions/{session}")).token(&alice.token);
+    let end = ask(&format!("DELETE /v2/me/sessions/{session}")).token(&alice.token);
     let answer = rig.send(end).await;
     assert_eq!((answer.status, answer.text()), (204, ""), "{answer:?}");
     assert_eq!(status(&rig, &alice.token).await, invalid());
@@ -97,7 +97,7 @@ async fn a_user_cannot_end_sessions_of_others() {
     let rig = rig().await;
     let (alice, bob) = (rig.register("alice").await, rig.register("bob").await);
     let session = &alice.token["roost_".len() + 26..][..26];
-    let end = ask(&format!("DELETE /v1/me/sessions/{session}")).token(&bob.token);
+    let end = ask(&format!("DELETE /v2/me/sessions/{session}")).token(&bob.token);
     assert_eq!(rig.send(end).await.status, 404);
     assert_eq!(status(&rig, &alice.token).await.0, 200);
 }
@@ -105,9 +105,9 @@ async fn a_user_cannot_end_sessions_of_others() {
 #[tokio::test]
 async fn an_invalid_token_spoils_open_routes_too() {
     let rig = rig().await;
-    let answer = rig.send(ask("GET /v1/test/echo/1").token("x")).await;
+    let answer = rig.send(ask("GET /v2/test/echo/1").token("x")).await;
     assert_eq!((answer.status, answer.code()), invalid());
-    assert_eq!(rig.send(ask("GET /v1/test/echo/1")).await.status, 200);
+    assert_eq!(rig.send(ask("GET /v2/test/echo/1")).await.status, 200);
 }
 
 #[tokio::test]
@@ -140,8 +140,8 @@ async fn without_a_token_only_open_routes_are_served() {
 async fn routes_of_operators_are_not_there_for_others() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
-    let nothing = rig.send(ask("GET /v1/nothing")).await.field("detail");
-    for path in ["/v1/operator/shards".to_owned(), format!("/v1/test/operators/{}", alice.id)] {
+    let nothing = rig.send(ask("GET /v2/nothing")).await.field("detail");
+    for path in ["/v2/operator/shards".to_owned(), format!("/v2/test/operators/{}", alice.id)] {
         let request = || ask(&format!("GET {path}"));
         let damaged = format!("{}0", rig.operator);
         let others = [&alice.token, &alice.expired(), &damaged].map(|it| request().token(it));
@@ -152,7 +152,7 @@ async fn routes_of_operators_are_not_there_for_others() {
         }
         assert_eq!(rig.send(request().token(&rig.operator)).await.status, 200, "{path}");
     }
-    let answer = rig.send(ask("GET /v1/me").token(&rig.operator)).await;
+    let answer = rig.send(ask("GET /v2/me").token(&rig.operator)).await;
     assert_eq!((answer.status, &*answer.code()), (401, "unauthenticated"));
 }
 
@@ -161,12 +161,12 @@ async fn the_first_session_has_the_label_that_its_user_has_given() {
     let rig = rig().await;
     let join = |label: &str| {
         let account = json!({ "handle": "alice", "password": "correct horse", "label": label });
-        ask("POST /v1/accounts").json(account.to_string())
+        ask("POST /v2/accounts").json(account.to_string())
     };
     // What is refused has not taken the handle.
     let answer = rig.send(join(&"x".repeat(101))).await;
     assert_eq!((answer.status, answer.code()), (422, "session_label_size".to_owned()));
     let answer = rig.send(join("Firefox, Linux")).await;
-    let sessions = rig.send(ask("GET /v1/me/sessions").token(&answer.field("token"))).await;
-    assert_eq!(sessions.json()["sessions"][0]["label"], "Firefox, Linux");
+    let sessions = rig.send(ask("GET /v2/me/sessions").token(&answer.field("token"))).await;
+    assert_eq!(sessions.json()["items"][0]["label"], "Firefox, Linux");
 }

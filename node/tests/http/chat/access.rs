@@ -22,7 +22,7 @@ async fn a_former_member_reads_no_edit() {
         assert!(ben.recalls(&inbox).await.contains("sparrow"));
 
         actor.does(&format!("{method} {chat}/{list}/{}", ben.id), NONE).await;
-        ann.does(&format!("PUT {chat}/messages/1"), json!({ "body": "kingfisher" })).await;
+        ann.does(&format!("PATCH {chat}/messages/1"), json!({ "body": "kingfisher" })).await;
         for shown in [ben.recalls(&inbox).await, ben.get(&chat).await.to_string()] {
             assert!(!shown.contains("kingfisher") && !shown.contains("sparrow"), "{shown}");
         }
@@ -45,7 +45,7 @@ async fn a_former_member_gets_own_messages_without_what_others_add() {
     let reply = json!({ "client_id": "a", "body": "Gone", "thread": 1 });
     ann.does(&format!("POST {chat}/messages"), reply).await;
 
-    let export = ben.get("/v1/me/export?cursor=messages").await.to_string();
+    let export = ben.get("/v2/me/export?cursor=messages").await.to_string();
     for shown in [export, ben.recalls(&format!("chat:{}", ben.id)).await] {
         assert!(shown.contains("sparrow") && shown.contains(r#""replies":0"#), "{shown}");
         assert!(!shown.contains('👎'), "{shown}");
@@ -69,7 +69,7 @@ async fn a_removal_revokes_the_invitations_of_the_removed_member() {
         ann.does(&format!("{method} {chat}/{list}/{}", ben.id), NONE).await;
         let invited = format!("{chat}/members?roster=invited&limit=1");
         let left = ann.finds(&invited, "/next", NONE).await;
-        assert_eq!(column(&left["members"], "/profile/handle"), json!(["cho"]));
+        assert_eq!(column(&left["items"], "/profile/handle"), json!(["cho"]));
     }
 }
 
@@ -78,39 +78,34 @@ async fn a_block_ends_invitations_and_requests_of_both_sides() {
     let rig = rig().await;
     let [ann, ben, _] = three(&rig).await;
     let invite = |user: &str| json!({ "name": "Tea", "invited": [user] });
-    let of_ann = ann.starts("POST /v1/conversations", invite(&ben.id)).await;
-    let of_ben = ben.starts("POST /v1/conversations", invite(&ann.id)).await;
-    let direct = ann.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
+    let of_ann = ann.starts("POST /v2/conversations", invite(&ben.id)).await;
+    let of_ben = ben.starts("POST /v2/conversations", invite(&ann.id)).await;
+    let direct = ann.starts(&format!("PUT /v2/me/conversations/{}", ben.id), NONE).await;
     ann.says(&direct, "Hello").await;
 
-    ben.does(&format!("PUT /v1/me/blocks/{}", ann.id), NONE).await;
+    ben.does(&format!("PUT /v2/me/blocks/{}", ann.id), NONE).await;
     for (owner, chat, invited) in [(&ann, &of_ann, &ben), (&ben, &of_ben, &ann)] {
-        owner.finds(&format!("{chat}/members?roster=invited"), "/members", json!([])).await;
+        owner.finds(&format!("{chat}/members?roster=invited"), "/items", json!([])).await;
         invited.cannot(&format!("POST {chat}/members"), NONE, "conversation_unknown").await;
     }
-    ben.finds("/v1/me/conversations?is_request=true", "/conversations", json!([])).await;
+    ben.finds("/v2/me/conversations?is_request=true", "/items", json!([])).await;
 
-    ben.does(&format!("DELETE /v1/me/blocks/{}", ann.id), NONE).await;
-    ann.finds(&format!("/v1/users/{}/relationship", ben.id), "/is_blocking", json!(false)).await;
+    ben.does(&format!("DELETE /v2/me/blocks/{}", ann.id), NONE).await;
+    ann.finds(&format!("/v2/users/{}/relationship", ben.id), "/is_blocking", json!(false)).await;
     ann.says(&direct, "Again").await;
-    ben.finds(
-        "/v1/me/conversations?is_request=true",
-        "/conversations/0/latest/body",
-        json!("Again"),
-    )
-    .await;
+    ben.finds("/v2/me/conversations?is_request=true", "/items/0/latest/body", json!("Again")).await;
 }
 
 #[tokio::test]
 async fn a_block_ends_read_receipts() {
     let rig = rig().await;
     let [ann, ben, _] = three(&rig).await;
-    let chat = ann.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
-    ben.starts(&format!("PUT /v1/me/conversations/{}", ann.id), NONE).await;
+    let chat = ann.starts(&format!("PUT /v2/me/conversations/{}", ben.id), NONE).await;
+    ben.starts(&format!("PUT /v2/me/conversations/{}", ann.id), NONE).await;
     ann.says(&chat, "Hello").await;
     let mut activity = ann.follows(&channel("activity", &chat)).await.unwrap();
 
-    ben.does(&format!("PUT /v1/me/blocks/{}", ann.id), NONE).await;
+    ben.does(&format!("PUT /v2/me/blocks/{}", ann.id), NONE).await;
     activity.is_unsubscribed().await;
     ben.does(&format!("PUT {chat}/read"), json!({ "seq": 1 })).await;
     assert!(ann.follows(&channel("activity", &chat)).await.is_none());
@@ -124,25 +119,25 @@ async fn offers_end_with_the_suspension_or_deletion_of_their_sender() {
     let mut groups = Vec::new();
     for sender in [&ann, &cho] {
         let invite = json!({ "name": "Insult", "invited": [ben.id] });
-        groups.push(sender.starts("POST /v1/conversations", invite).await);
-        let direct = sender.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
+        groups.push(sender.starts("POST /v2/conversations", invite).await);
+        let direct = sender.starts(&format!("PUT /v2/me/conversations/{}", ben.id), NONE).await;
         sender.says(&direct, "Hello").await;
     }
     let listed = ann.gathers("channel", &[]).await;
     ann.does(&format!("PUT {listed}/listing"), json!({ "is_listed": true })).await;
-    ann.does("PUT /v1/me/presence", json!({ "audience": "everyone" })).await;
-    let presence = format!("/v1/presence?ids={}", ann.id);
-    ben.finds(&presence, "/users/0/user", json!(ann.id)).await;
-    ben.finds("/v1/channels", "/conversations/0/kind", json!("channel")).await;
-    ben.finds("/v1/me/conversations", "/conversations/3/role", json!("invited")).await;
+    ann.does("PUT /v2/me/presence", json!({ "audience": "everyone" })).await;
+    let presence = format!("/v2/presence?ids={}", ann.id);
+    ben.finds(&presence, "/items/0/user", json!(ann.id)).await;
+    ben.finds("/v2/channels", "/items/0/kind", json!("channel")).await;
+    ben.finds("/v2/me/conversations", "/items/3/role", json!("invited")).await;
 
     let (user, standing) = (UserId(ann.id.parse().unwrap()), Standing::Suspended);
     call(&rig.client, &user, &SetStanding { standing }).await.unwrap().unwrap();
-    cho.does("POST /v1/me/deletion", json!({ "password": "correct horse" })).await;
-    ben.finds("/v1/me/conversations", "/conversations", json!([])).await;
+    cho.does("POST /v2/me/deletion", json!({ "password": "correct horse" })).await;
+    ben.finds("/v2/me/conversations", "/items", json!([])).await;
     for group in groups {
         ben.cannot(&format!("POST {group}/members"), NONE, "conversation_unknown").await;
     }
-    ben.finds("/v1/channels", "/conversations", json!([])).await;
-    ben.finds(&presence, "/users", json!([])).await;
+    ben.finds("/v2/channels", "/items", json!([])).await;
+    ben.finds(&presence, "/items", json!([])).await;
 }

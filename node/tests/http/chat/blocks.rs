@@ -8,9 +8,9 @@ use super::person::{NONE, Person, channel, column, three};
 
 /// Ben blocks Ann, and Cho mutes her.
 async fn bar([ann, ben, cho]: [&Person<'_>; 3]) {
-    ben.does(&format!("PUT /v1/me/blocks/{}", ann.id), NONE).await;
-    cho.does(&format!("PUT /v1/me/mutes/{}", ann.id), NONE).await;
-    ann.finds(&format!("/v1/users/{}/relationship", ben.id), "/is_blocking", json!(true)).await;
+    ben.does(&format!("PUT /v2/me/blocks/{}", ann.id), NONE).await;
+    cho.does(&format!("PUT /v2/me/mutes/{}", ann.id), NONE).await;
+    ann.finds(&format!("/v2/users/{}/relationship", ben.id), "/is_blocking", json!(true)).await;
 }
 
 #[tokio::test]
@@ -30,7 +30,7 @@ async fn a_large_conversation_hides_messages_live_and_later() {
     ann.says(&chat, "rude").await;
     let long = json!({ "client_id": "long", "body": "rude ".repeat(400) });
     ann.does(&format!("POST {chat}/messages"), long).await;
-    ann.does(&format!("PUT {chat}/messages/1"), json!({ "body": "ruder" })).await;
+    ann.does(&format!("PATCH {chat}/messages/1"), json!({ "body": "ruder" })).await;
     for (reader, state, mut device) in readers {
         let mut ways = vec![reader.recalls(&published).await, reader.recovers(&published).await];
         for (change, seq) in [("sent", 1), ("sent", 2), ("changed", 1)] {

@@ -67,12 +67,12 @@ async fn pins_are_set_by_admins_and_follow_their_messages() {
 
     ben.does(&format!("DELETE {chat}/messages/1"), NONE).await;
     ann.does(&format!("PUT {chat}/pins/21"), NONE).await;
-    ben.does(&format!("PUT {chat}/messages/2"), json!({ "body": "edited" })).await;
+    ben.does(&format!("PATCH {chat}/messages/2"), json!({ "body": "edited" })).await;
     for seq in 3..=20 {
         ann.does(&format!("DELETE {chat}/pins/{seq}"), NONE).await;
     }
     let pins = ben.get(&format!("{chat}/pins")).await;
-    assert_eq!(column(&pins["messages"], "/body"), json!(["21", "edited"]));
+    assert_eq!(column(&pins["items"], "/body"), json!(["21", "edited"]));
 }
 
 #[tokio::test]
@@ -90,14 +90,14 @@ async fn only_listed_channels_are_public() {
         ann.does(&format!("PUT {chat}/listing"), listed.clone()).await;
     }
     assert_eq!(ben.get(&format!("{older}/listing")).await, listed);
-    let all = cho.finds("/v1/channels", "/conversations/1/kind", json!("channel")).await;
+    let all = cho.finds("/v2/channels", "/items/1/kind", json!("channel")).await;
     assert!(!all.to_string().contains("secret"), "{all}");
-    let first = cho.get("/v1/channels?limit=1").await;
-    let rest = cho.get(&format!("/v1/channels?cursor={}", first["next"].as_str().unwrap())).await;
-    assert_eq!(rest["conversations"], json!([all["conversations"][1]]));
+    let first = cho.get("/v2/channels?limit=1").await;
+    let rest = cho.get(&format!("/v2/channels?cursor={}", first["next"].as_str().unwrap())).await;
+    assert_eq!(rest["items"], json!([all["items"][1]]));
 
     ann.does(&format!("PUT {older}/listing"), json!({ "is_listed": false })).await;
     ann.does(&format!("DELETE {newer}/members/{}", ann.id), NONE).await;
-    cho.finds("/v1/channels?limit=1", "/next", NONE).await;
-    cho.finds("/v1/channels", "/conversations", json!([])).await;
+    cho.finds("/v2/channels?limit=1", "/next", NONE).await;
+    cho.finds("/v2/channels", "/items", json!([])).await;
 }

@@ -16,8 +16,8 @@ async fn roles_say_who_may_do_what() {
     ann.says(&chat, "secret").await;
     cho.cannot(&join, NONE, "conversation_unknown").await;
     ben.does(&at("PUT", "invitations", &cho), NONE).await;
-    cho.finds("/v1/me/notifications", "/items/0/category", json!("chat_invitation")).await;
-    let list = cho.finds("/v1/me/conversations", "/conversations/0/role", json!("invited")).await;
+    cho.finds("/v2/me/notifications", "/items/0/category", json!("chat_invitation")).await;
+    let list = cho.finds("/v2/me/conversations", "/items/0/role", json!("invited")).await;
     assert!(!list.to_string().contains("secret"), "{list}");
     assert!(cho.follows(&channel("activity", &chat)).await.is_none());
     cho.does(&join, NONE).await;
@@ -34,12 +34,12 @@ async fn roles_say_who_may_do_what() {
     cho.does(&at("DELETE", "members", &cho), NONE).await;
     ann.cannot(&at("PUT", "invitations", &cho), NONE, "conversation_banned").await;
     let banned = ben.get(&format!("{chat}/members?roster=banned")).await;
-    assert_eq!(column(&banned["members"], "/profile/handle"), json!(["cho"]));
+    assert_eq!(column(&banned["items"], "/profile/handle"), json!(["cho"]));
 
     ben.does(&at("DELETE", "bans", &cho), NONE).await;
     ben.does(&at("PUT", "invitations", &cho), NONE).await;
     cho.does(&join, NONE).await;
-    ben.does(&format!("PUT {chat}"), json!({ "is_read_only": true })).await;
+    ben.does(&format!("PATCH {chat}"), json!({ "is_read_only": true })).await;
     cho.cannot_say(&chat, "conversation_read_only").await;
     ann.does(&at("DELETE", "members", &ann), NONE).await;
     ann.cannot_say(&chat, "conversation_unknown").await;
@@ -52,10 +52,10 @@ async fn blocks_and_mutes_hold() {
     let [ann, ben, cho] = three(&rig).await;
     let (group, other) =
         (ann.gathers("group", &[&ben, &cho]).await, ann.gathers("group", &[]).await);
-    let direct = ann.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
-    ben.does(&format!("PUT /v1/me/blocks/{}", ann.id), NONE).await;
-    cho.does(&format!("PUT /v1/me/mutes/{}", ann.id), NONE).await;
-    ann.finds(&format!("/v1/users/{}/relationship", ben.id), "/is_blocking", json!(true)).await;
+    let direct = ann.starts(&format!("PUT /v2/me/conversations/{}", ben.id), NONE).await;
+    ben.does(&format!("PUT /v2/me/blocks/{}", ann.id), NONE).await;
+    cho.does(&format!("PUT /v2/me/mutes/{}", ann.id), NONE).await;
+    ann.finds(&format!("/v2/users/{}/relationship", ben.id), "/is_blocking", json!(true)).await;
     ann.cannot_say(&direct, "user_blocked").await;
     ann.cannot(&format!("PUT {other}/invitations/{}", ben.id), NONE, "user_blocked").await;
     let devices = [(ben.device().await, &ben), (cho.device().await, &cho)];

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::person::{NONE, Person, channel, column, three};
 
-const MINE: &str = "/v1/me/conversations";
+const MINE: &str = "/v2/me/conversations";
 
 fn counts(of: &Value) -> [u64; 3] {
     ["read", "unread", "mentions"].map(|it| of["counts"][it].as_u64().expect("a count"))
@@ -17,7 +17,7 @@ async fn all_devices_have_the_same_counts() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;
     let chat = ann.starts(&format!("PUT {MINE}/{}", ben.id), NONE).await;
-    ben.does(&format!("PUT /v1/me/following/{}", ann.id), NONE).await;
+    ben.does(&format!("PUT /v2/me/following/{}", ann.id), NONE).await;
     let devices = [ben.device().await, ben.device().await];
     let mut activity = ann.follows(&channel("activity", &chat)).await.unwrap();
     for (body, seq) in [("one", 1), ("@ben @cho two", 2), ("one", 1), ("👩‍👩‍👧 שלוש", 3)]
@@ -37,7 +37,7 @@ async fn all_devices_have_the_same_counts() {
     activity.gets("/typing", json!(ben.id)).await;
     activity.gets("/read", json!({ "user": ben.id, "seq": 1 })).await;
     let list = ben.finds(MINE, "/unread", json!(1)).await;
-    assert_eq!(list["conversations"][0]["peer"]["handle"], "ann");
+    assert_eq!(list["items"][0]["peer"]["handle"], "ann");
     assert_eq!(ben.starts(&format!("PUT {MINE}/{}", ann.id), NONE).await, chat);
     cho.cannot(&format!("GET {chat}/messages"), NONE, "conversation_unknown").await;
     cho.cannot(&format!("POST {chat}/members"), NONE, "conversation_unknown").await;
@@ -47,12 +47,11 @@ async fn all_devices_have_the_same_counts() {
     ben.does(&format!("DELETE {chat}/members/{}", ben.id), NONE).await;
     ben.gathers("group", &[]).await;
     ann.says(&chat, "four").await;
-    ben.finds(MINE, "/conversations/1/kind", json!("group")).await;
-    let first =
-        ben.finds(&format!("{MINE}?limit=1"), "/conversations/0/latest/body", json!("four")).await;
-    assert_eq!(counts(&first["conversations"][0]), [3, 1, 0]);
+    ben.finds(MINE, "/items/1/kind", json!("group")).await;
+    let first = ben.finds(&format!("{MINE}?limit=1"), "/items/0/latest/body", json!("four")).await;
+    assert_eq!(counts(&first["items"][0]), [3, 1, 0]);
     let second = ben.get(&format!("{MINE}?cursor={}", first["next"].as_str().unwrap())).await;
-    assert_eq!(column(&second["conversations"], "/kind"), json!(["group"]));
+    assert_eq!(column(&second["items"], "/kind"), json!(["group"]));
 }
 
 #[tokio::test]
@@ -69,7 +68,7 @@ async fn history_goes_both_ways_and_by_thread() {
     }
     assert_eq!(device.gets("/change/sent", json!(4)).await["message"]["body"], long);
     device.gets("/message/replies", json!(2)).await;
-    ben.does(&format!("PUT {chat}/messages/5"), json!({ "body": "@ann" })).await;
+    ben.does(&format!("PATCH {chat}/messages/5"), json!({ "body": "@ann" })).await;
     assert_eq!(device.gets("/change/changed", json!(5)).await["counts"]["mentions"], 1);
     let cases = [
         ("limit=2", json!([[6, 5], 5])),
@@ -82,7 +81,7 @@ async fn history_goes_both_ways_and_by_thread() {
     ];
     for (query, expected) in cases {
         let page = ann.get(&format!("{chat}/messages?{query}")).await;
-        assert_eq!(json!([column(&page["messages"], "/seq"), page["next"]]), expected, "{query}");
+        assert_eq!(json!([column(&page["items"], "/seq"), page["next"]]), expected, "{query}");
     }
 }
 
@@ -108,11 +107,12 @@ async fn bad_messages_change_nothing() {
         message[field] = value;
         ben.cannot(&format!("POST {chat}/messages"), message, code).await;
     }
-    ben.cannot(&format!("PUT {chat}/messages/1"), json!({ "body": "x" }), "message_not_own").await;
+    ben.cannot(&format!("PATCH {chat}/messages/1"), json!({ "body": "x" }), "message_not_own")
+        .await;
     ben.cannot(&format!("DELETE {chat}/messages/1"), NONE, "message_not_own").await;
     ben.cannot(&format!("PUT {chat}/read"), json!({ "seq": 2 }), "message_unknown").await;
     ben.cannot(&format!("PUT {MINE}/{}", ben.id), NONE, "conversation_direct").await;
-    ben.cannot("POST /v1/conversations", json!({ "name": " " }), "conversation_name").await;
+    ben.cannot("POST /v2/conversations", json!({ "name": " " }), "conversation_name").await;
     assert_eq!(ben.get(&chat).await, before);
 }
 
@@ -140,7 +140,7 @@ async fn a_thousand_reactions_are_counted_once_each() {
     }
     ann.cannot(&react, json!({ "emoji": "☕" }), "message_reactions_full").await;
     ann.does(&react, json!({ "emoji": "😀" })).await;
-    ann.finds(&format!("{chat}/messages"), "/messages/0/own_reactions", json!(["😀"])).await;
+    ann.finds(&format!("{chat}/messages"), "/items/0/own_reactions", json!(["😀"])).await;
     for _ in 0..2 {
         ann.does(&format!("DELETE {chat}/messages/1/reactions?emoji=%F0%9F%98%80"), NONE).await;
     }
@@ -155,17 +155,17 @@ async fn messages_with_files_are_exported_and_go_with_their_account() {
     let chat = ann.gathers("group", &[&ben]).await;
     let upload = ask("POST /files/upload?name=menu.txt").token(&ann.token).bytes("tea");
     let file = rig.send(upload).await.field("file");
-    ann.finds(&format!("/v1/me/files/{file}"), "/state", json!("ready")).await;
+    ann.finds(&format!("/v2/me/files/{file}"), "/state", json!("ready")).await;
     ben.says(&chat, "Menu?").await;
     let message = json!({ "client_id": "a", "body": "", "files": [file] });
     ann.does(&format!("POST {chat}/messages"), message).await;
     ann.does(&format!("PUT {chat}/messages/1/reactions"), json!({ "emoji": "👍" })).await;
     ann.does(&format!("DELETE {chat}/members/{}", ann.id), NONE).await;
-    let export = "/v1/me/export?cursor=messages";
+    let export = "/v2/me/export?cursor=messages";
     ann.finds(export, "/items/0/message/files/0/name", json!("menu.txt")).await;
 
-    ann.does("POST /v1/me/deletion", json!({ "password": "correct horse" })).await;
-    let page = ben.finds(&format!("{chat}/messages"), "/messages/1/reactions", json!([])).await;
-    assert_eq!(column(&page["messages"], "/state"), json!(["deleted", "visible"]));
+    ann.does("POST /v2/me/deletion", json!({ "password": "correct horse" })).await;
+    let page = ben.finds(&format!("{chat}/messages"), "/items/1/reactions", json!([])).await;
+    assert_eq!(column(&page["items"], "/state"), json!(["deleted", "visible"]));
     assert_eq!(counts(&ben.get(&chat).await), [1, 0, 0]);
 }

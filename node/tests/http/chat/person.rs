@@ -25,7 +25,7 @@ pub(crate) async fn three(rig: &Rig) -> [Person<'_>; 3] {
 
 /// A channel of a conversation, by its path.
 pub(crate) fn channel(name: &str, path: &str) -> String {
-    path.replace("/v1/conversations/", &format!("{name}:"))
+    path.replace("/v2/conversations/", &format!("{name}:"))
 }
 
 /// What each item of a list has at a JSON pointer.
@@ -77,14 +77,14 @@ impl<'a> Person<'a> {
     /// Begins a conversation, and yields its path.
     pub(crate) async fn starts(&self, line: &str, body: Value) -> String {
         let started = self.does(line, body).await;
-        format!("/v1/conversations/{}", started["conversation"].as_str().expect("an id"))
+        format!("/v2/conversations/{}", started["conversation"].as_str().expect("an id"))
     }
 
     /// Creates a conversation that others join.
     pub(crate) async fn gathers(&self, kind: &str, others: &[&Self]) -> String {
         let invited: Vec<_> = others.iter().map(|it| &it.id).collect();
         let new = json!({ "kind": kind, "name": "차 ☕ شاي", "invited": invited });
-        let path = self.starts("POST /v1/conversations", new).await;
+        let path = self.starts("POST /v2/conversations", new).await;
         for other in others {
             other.does(&format!("POST {path}/members"), NONE).await;
         }
@@ -105,7 +105,7 @@ impl<'a> Person<'a> {
     /// How far a member has read, as this user sees it.
     pub(crate) async fn read_position(&self, path: &str, member: &Self) -> Value {
         let roster = self.get(&format!("{path}/members")).await;
-        let mut members = roster["members"].as_array().expect("a list").iter();
+        let mut members = roster["items"].as_array().expect("a list").iter();
         members.find(|it| it["profile"]["user"] == member.id).expect("a member")["read"].clone()
     }
 

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::person::{NONE, Person, channel, three};
 
-const MINE: &str = "/v1/me/conversations";
+const MINE: &str = "/v2/me/conversations";
 
 async fn writes(sender: &Person<'_>, receiver: &Person<'_>, text: &str) -> String {
     let chat = sender.starts(&format!("PUT {MINE}/{}", receiver.id), NONE).await;
@@ -16,7 +16,7 @@ async fn writes(sender: &Person<'_>, receiver: &Person<'_>, text: &str) -> Strin
 
 async fn invites(sender: &Person<'_>, receiver: &Person<'_>) -> String {
     sender
-        .starts("POST /v1/conversations", json!({ "name": "Offer", "invited": [receiver.id] }))
+        .starts("POST /v2/conversations", json!({ "name": "Offer", "invited": [receiver.id] }))
         .await
 }
 
@@ -29,13 +29,13 @@ async fn a_request_is_read_unseen_until_an_answer_accepts_it() {
     ann.says(&chat, "@ben two").await;
     device.gets("/message/body", json!("@ben two")).await;
     let list = ben.get(MINE).await;
-    let request = &list["conversations"][0];
+    let request = &list["items"][0];
     assert_eq!(json!([list["unread"], list["mentions"]]), json!([0, 0]));
     assert_eq!(
         json!([request["is_request"], request["role"], request["counts"]["unread"]]),
         json!([true, "member", 2])
     );
-    assert_eq!(ben.get(&format!("{MINE}?is_request=false")).await["conversations"], json!([]));
+    assert_eq!(ben.get(&format!("{MINE}?is_request=false")).await["items"], json!([]));
     let before = ann.get(&chat).await;
     assert_eq!(before["is_request"], false);
 
@@ -59,8 +59,8 @@ async fn a_request_is_read_unseen_until_an_answer_accepts_it() {
 async fn only_a_followed_user_reaches_a_locked_account_without_a_request() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;
-    ben.does("PUT /v1/me/profile", json!({ "is_locked": true })).await;
-    ben.does(&format!("PUT /v1/me/following/{}", cho.id), NONE).await;
+    ben.does("PATCH /v2/me/profile", json!({ "is_locked": true })).await;
+    ben.does(&format!("PUT /v2/me/following/{}", cho.id), NONE).await;
     assert_eq!(ben.get(&writes(&cho, &ben, "Hi").await).await["is_request"], false);
 
     let chat = writes(&ann, &ben, "one").await;
@@ -77,11 +77,11 @@ async fn one_stranger_displaces_only_their_own_invitations() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;
     let (request, oldest) = (writes(&cho, &ben, "Hi").await, invites(&ann, &ben).await);
-    ben.finds(MINE, "/conversations/1/is_request", json!(true)).await;
+    ben.finds(MINE, "/items/1/is_request", json!(true)).await;
     for _ in 0..4 {
         join_all((0..50).map(|_| invites(&ann, &ben))).await;
     }
-    ann.finds(&format!("{oldest}/members?roster=invited"), "/members", json!([])).await;
+    ann.finds(&format!("{oldest}/members?roster=invited"), "/items", json!([])).await;
     assert_eq!(ben.get(&request).await["is_request"], true);
 }
 
@@ -89,14 +89,14 @@ async fn one_stranger_displaces_only_their_own_invitations() {
 async fn many_strangers_displace_no_invitation_of_a_followed_user() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;
-    ben.does(&format!("PUT /v1/me/following/{}", ann.id), NONE).await;
+    ben.does(&format!("PUT /v2/me/following/{}", ann.id), NONE).await;
     let (invitation, oldest) = (invites(&ann, &ben).await, invites(&cho, &ben).await);
-    ben.finds(MINE, "/conversations/1/role", json!("invited")).await;
+    ben.finds(MINE, "/items/1/role", json!("invited")).await;
     for round in 0..25 {
         let handles: Vec<String> = (0..8).map(|it| format!("pest{round}_{it}")).collect();
         join_all(handles.iter().map(async |it| invites(&Person::new(&rig, it).await, &ben).await))
             .await;
     }
-    cho.finds(&format!("{oldest}/members?roster=invited"), "/members", json!([])).await;
+    cho.finds(&format!("{oldest}/members?roster=invited"), "/items", json!([])).await;
     assert_eq!(ben.get(&invitation).await["role"], "invited");
 }

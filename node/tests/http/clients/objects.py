@@ -219,7 +219,7 @@ def status(method: str, url: str, body: bytes | None = None) -> int:
 def new_key() -> tuple[str, str]:
     """The id and the secret of a new access key."""
     headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
-    with urllib.request.urlopen(urllib.request.Request(f"{URL}/v1/me/access-keys", b'{"label": "a"}', headers)) as answer:
+    with urllib.request.urlopen(urllib.request.Request(f"{URL}/v2/me/access-keys", b'{"label": "a"}', headers)) as answer:
         key = json.load(answer)
     return key["access_key_id"], key["secret_access_key"]
 
@@ -262,7 +262,7 @@ def deleted_key(s3: Any) -> None:
         head = f"PUT {url.path}?{url.query} HTTP/1.1\r\nHost: {url.netloc}\r\n"
         connection.sendall(f"{head}Expect: 100-continue\r\nContent-Length: 4\r\n\r\n".encode())
         assert answers.read(25) == b"HTTP/1.1 100 Continue\r\n\r\n"
-        deletion = f"{URL}/v1/me/access-keys/{key}"
+        deletion = f"{URL}/v2/me/access-keys/{key}"
         urllib.request.urlopen(urllib.request.Request(deletion, headers=headers, method="DELETE")).close()
         until(lambda: refused(writer.get_object, **name) == "InvalidAccessKeyId")
         connection.sendall(b"late")

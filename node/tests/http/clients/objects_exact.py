@@ -22,7 +22,7 @@ URL, TOKEN, OWNER, STORE = sys.argv[1:]
 LONG_AGO = datetime(2000, 1, 1, tzinfo=timezone.utc)
 FAR_AHEAD = datetime(2099, 1, 1, tzinfo=timezone.utc)
 NEW_KEY = urllib.request.Request(
-    f"{URL}/v1/me/access-keys", b"{}", {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
+    f"{URL}/v2/me/access-keys", b"{}", {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
 )
 with urllib.request.urlopen(NEW_KEY) as created:
     CREATED = json.load(created)

@@ -19,7 +19,7 @@ opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 def api(path, body=None, bearer=operator):
     headers = {"Authorization": f"Bearer {bearer}", "Content-Type": "application/json"}
-    return json.load(opener.open(urllib.request.Request(f"{url}/v1/{path}", body and json.dumps(body).encode(), headers)))
+    return json.load(opener.open(urllib.request.Request(f"{url}/v2/{path}", body and json.dumps(body).encode(), headers)))
 
 
 def until(read, holds):

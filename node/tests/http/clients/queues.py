@@ -23,7 +23,7 @@ MIB = 1 << 20
 def manage(method, path="", **fields):
     headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
     body = json.dumps(fields).encode() if fields else None
-    with urllib.request.urlopen(urllib.request.Request(f"{url}/v1/me/access-keys{path}", body, headers, method=method)) as answer:
+    with urllib.request.urlopen(urllib.request.Request(f"{url}/v2/me/access-keys{path}", body, headers, method=method)) as answer:
         return answer.read()
 
 

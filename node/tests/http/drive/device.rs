@@ -65,15 +65,15 @@ async fn a_device_logs_in_once_with_a_key_that_its_user_revokes() {
     laptop.prints(&login(&format!("correct horse\r\n{}\n", codes[0])), "account ann").await;
 
     let send = async |line: &str| rig.send(ask(line).token(&ann.token)).await;
-    let sessions = send("GET /v1/me/sessions").await.json();
-    assert_eq!(sessions["sessions"].as_array().unwrap().len(), 1, "{sessions}");
-    let key = send("GET /v1/me/access-keys").await.json()["access_keys"][0].take();
+    let sessions = send("GET /v2/me/sessions").await.json();
+    assert_eq!(sessions["items"].as_array().unwrap().len(), 1, "{sessions}");
+    let key = send("GET /v2/me/access-keys").await.json()["items"][0].take();
     assert!(key["label"].as_str().unwrap().starts_with("roost sync on "), "{key}");
     laptop.prints("stat -c %a .config/roost/logins/device.json", "600").await;
     laptop.prints("mkdir files; echo 1 >files/a; roost sync files", "1 uploaded").await;
-    laptop.fails("roost files ls", "login_missing").await;
+    laptop.fails("roost files list", "login_missing").await;
 
-    send(&format!("DELETE /v1/me/access-keys/{}", key["access_key_id"].as_str().unwrap())).await;
+    send(&format!("DELETE /v2/me/access-keys/{}", key["access_key_id"].as_str().unwrap())).await;
     until("the key ends", async || laptop.shell("roost sync files").await.is_err()).await;
     laptop.fails("roost sync files --watch", "Log in again").await;
     status_shows(&laptop, "token_invalid: the key or token is revoked").await;
@@ -86,13 +86,13 @@ async fn a_shared_folder_is_found_by_name_or_key_and_remembered() {
     let (ann, bob) = (Person::new(&rig, "ann").await, Person::new(&rig, "bob").await);
     let laptop = device("share", &rig, &bob).await;
     let share = async |path: &str, index: usize| {
-        ann.does("POST /v1/drive/folders", json!({ "path": path })).await;
+        ann.does("POST /v2/drive/folders", json!({ "path": path })).await;
         let member = json!({ "path": path, "user": bob.id, "role": "editor" });
-        ann.does("PUT /v1/drive/members", member).await;
-        bob.finds("/v1/drive/shares", &format!("/shares/{index}/name"), json!("Team")).await;
+        ann.does("PUT /v2/drive/members", member).await;
+        bob.finds("/v2/drive/shares", &format!("/items/{index}/name"), json!("Team")).await;
     };
     share("/Team", 0).await;
-    let key = bob.get("/v1/drive/shares").await["shares"][0]["share"].take();
+    let key = bob.get("/v2/drive/shares").await["items"][0]["share"].take();
     laptop.fails("roost sync files --share Tea", "\"Team\"").await;
     laptop.prints("echo 1 >files/a; roost sync files --share team", "1 uploaded").await;
 
@@ -103,7 +103,7 @@ async fn a_shared_folder_is_found_by_name_or_key_and_remembered() {
     laptop.prints(&format!("mkdir more; roost sync more --share {key}"), "1 downloaded").await;
 
     replace(&rig, &ann, "/note", "1").await;
-    ann.does("PUT /v1/drive/members", json!({ "path": "/note", "user": bob.id, "role": "viewer" }))
+    ann.does("PUT /v2/drive/members", json!({ "path": "/note", "user": bob.id, "role": "viewer" }))
         .await;
     let refused = async || laptop.shell("roost sync more --share note").await.unwrap_err();
     until("the file is named", async || refused().await.contains("a single file")).await;
@@ -117,7 +117,7 @@ async fn the_trash_brings_files_back_and_replaces_nothing() {
     laptop.fails("roost sync files --trash", "folder_unknown").await;
     let write = "mkdir files/d outside; echo first | tee files/a files/d/b; chmod 700 files/d/b";
     laptop.prints(&format!("{write}; roost sync files"), "2 uploaded").await;
-    ann.does("DELETE /v1/drive/entry?path=/d", NONE).await;
+    ann.does("DELETE /v2/drive/entry?path=/d", NONE).await;
     for text in ["second", "third"] {
         replace(&rig, &ann, "/a", text).await;
         laptop.prints("roost sync files", "1 downloaded").await;

@@ -18,7 +18,7 @@ use crate::files::{fetch, photo};
 
 /// The members of an archive, as Python reads them. The token may be empty.
 pub(crate) async fn unzip(rig: &Rig, token: &str, parameters: &str) -> Value {
-    let url = format!("{}/v1/drive/archive?{parameters}", rig.url());
+    let url = format!("{}/v2/drive/archive?{parameters}", rig.url());
     let output =
         Command::new("python3").args([&script("archive.py"), &url]).arg(token).output().await;
     let output = output.expect("Python is installed");
@@ -27,7 +27,7 @@ pub(crate) async fn unzip(rig: &Rig, token: &str, parameters: &str) -> Value {
 }
 
 async fn link(owner: &Person<'_>, path: &str) -> String {
-    text(&owner.does("POST /v1/drive/links", json!({ "path": path })).await["share"])
+    text(&owner.does("POST /v2/drive/links", json!({ "path": path })).await["share"])
 }
 
 /// Creates `/d/large` of so many times 64 MiB of zeros, and twenty small files behind it.
@@ -36,9 +36,9 @@ async fn large_folder(rig: &Rig, owner: &Person<'_>, times: usize) {
     put(rig, owner, "path=/block", &zeros).await;
     let blocks = vec![BlockHash::of(zeros.as_bytes()); 16];
     let lists = vec![BlockHash::of_list(&blocks); times];
-    owner.does("POST /v1/drive/lists", json!({ "lists": [blocks, lists] })).await;
+    owner.does("POST /v2/drive/lists", json!({ "lists": [blocks, lists] })).await;
     let large = json!({ "path": "/d/large", "content": BlockHash::of_list(&lists) });
-    owner.does("POST /v1/drive/commits", json!({ "files": [large] })).await;
+    owner.does("POST /v2/drive/commits", json!({ "files": [large] })).await;
     for number in 0..20 {
         put(rig, owner, &format!("path=/d/small{number}"), "behind").await;
     }
@@ -59,7 +59,7 @@ async fn an_archive_has_names_times_and_modes_and_nothing_beside_its_folder() {
     put(&rig, &ann, "path=/p/d/sub/long", &long).await;
     put(&rig, &ann, "path=/p/d/..%20/..%5Cx&modified_at=1970-01-01T00:00:01Z", "").await;
     put(&rig, &ann, "path=/p/secret", "two").await;
-    ann.does("POST /v1/drive/folders", json!({ "path": "/p/d/empty" })).await;
+    ann.does("POST /v2/drive/folders", json!({ "path": "/p/d/empty" })).await;
 
     let all = unzip(&rig, &ann.token, "path=/P/D").await;
     let [up, odd] = [".. ", "..\\x"].map(|it| BlockHash::of(it.as_bytes()).to_string());
@@ -77,10 +77,10 @@ async fn an_archive_has_names_times_and_modes_and_nothing_beside_its_folder() {
 
     let key = link(&ann, "/p/d").await;
     assert_eq!(unzip(&rig, "", &format!("share={key}")).await, all);
-    ann.does("PUT /v1/drive/members", json!({ "path": "/p/d", "user": ben.id, "role": "viewer" }))
+    ann.does("PUT /v2/drive/members", json!({ "path": "/p/d", "user": ben.id, "role": "viewer" }))
         .await;
-    let shares = ben.finds("/v1/drive/shares", "/shares/0/role", json!("viewer")).await;
-    let member = text(&shares["shares"][0]["share"]);
+    let shares = ben.finds("/v2/drive/shares", "/items/0/role", json!("viewer")).await;
+    let member = text(&shares["items"][0]["share"]);
     let some = unzip(&rig, &ben.token, &format!("share={member}&names=sub/empty/SUB")).await;
     assert_eq!(column(&some, "/name"), json!(["sub/", "sub/long", "empty/"]));
     assert_eq!(unzip(&rig, &ben.token, "").await, json!([]));
@@ -92,13 +92,13 @@ async fn an_archive_has_names_times_and_modes_and_nothing_beside_its_folder() {
         (format!("share={member}"), "drive_share_unknown"),
     ] {
         assert_eq!(
-            rig.send(ask("POST /v1/drive/archive").bytes(&*fields)).await.code(),
+            rig.send(ask("POST /v2/drive/archive").bytes(&*fields)).await.code(),
             code,
             "{fields}"
         );
     }
     let cookie = format!("Cookie: roost_session={}", ann.token);
-    let saved = fetch(&rig, "GET /v1/drive/archive?path=/p", &[&cookie]).await;
+    let saved = fetch(&rig, "GET /v2/drive/archive?path=/p", &[&cookie]).await;
     assert_eq!(saved.header("content-disposition"), Some("attachment; filename*=UTF-8''p.zip"));
 }
 
@@ -118,7 +118,7 @@ async fn a_large_archive_takes_little_memory() {
         let file =
             |it| json!({ "path": format!("/many/{page}-{it}"), "content": BlockHash::empty() });
         let files: Vec<_> = (0..100).map(file).collect();
-        ann.does("POST /v1/drive/commits", json!({ "files": files })).await;
+        ann.does("POST /v2/drive/commits", json!({ "files": files })).await;
     }
     let many = unzip(&rig, &ann.token, "path=/many").await;
     assert_eq!(many.as_array().map(Vec::len), Some(hundreds * 100 + 1));
@@ -133,14 +133,14 @@ async fn an_archive_breaks_off_when_its_link_or_its_content_is_gone() {
     for is_revoked in [true, false] {
         let (key, mut stream) =
             (link(&ann, "/d").await, TcpStream::connect(rig.address).await.unwrap());
-        let request = format!("GET /v1/drive/archive?share={key} HTTP/1.0\r\n\r\n");
+        let request = format!("GET /v2/drive/archive?share={key} HTTP/1.0\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
         let mut answer = vec![0; 2_000];
         stream.read_exact(&mut answer).await.unwrap();
         let head = String::from_utf8_lossy(&answer).into_owned();
         let length = head.lines().find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
         if is_revoked {
-            ann.does(&format!("DELETE /v1/drive/links/{key}"), NONE).await;
+            ann.does(&format!("DELETE /v2/drive/links/{key}"), NONE).await;
         } else {
             fs::remove_dir_all(place.join("blobs")).unwrap();
         }
@@ -156,7 +156,7 @@ async fn thumbnails_follow_their_file_and_its_access() {
     put(&rig, &ann, "path=/a.JPG", "no picture").await;
     let key = link(&ann, "/a.JPG").await;
     let (line, mut known) =
-        (format!("GET /v1/drive/thumbnail?share={key}"), "Accept: */*".to_owned());
+        (format!("GET /v2/drive/thumbnail?share={key}"), "Accept: */*".to_owned());
     ann.cannot(&line, NONE, "drive_no_thumbnail").await;
     for (height, expected) in [(200, (400, 100)), (400, (400, 200))] {
         rig.send(ask("PUT /dav/a.JPG").token(&ann.token).bytes(photo(800, height))).await;
@@ -167,7 +167,7 @@ async fn thumbnails_follow_their_file_and_its_access() {
         assert_eq!(fetch(&rig, &line, &[&known]).await.status, 304);
     }
     ann.cannot(&format!("{line}&size=original"), NONE, "invalid_input").await;
-    ann.does(&format!("DELETE /v1/drive/links/{key}"), NONE).await;
+    ann.does(&format!("DELETE /v2/drive/links/{key}"), NONE).await;
     assert_eq!(rig.send(ask(&line)).await.code(), "drive_share_unknown");
 }
 
@@ -181,7 +181,7 @@ async fn only_a_pdf_is_served_outside_the_sandbox_and_never_as_a_page() {
         ("a.txt", "text/plain; charset=utf-8", true),
     ] {
         put(&rig, &ann, &format!("path=/{name}"), "<script>alert(1)</script>").await;
-        let shown = ann.send(&format!("GET /v1/drive/content?path=/{name}"), NONE).await;
+        let shown = ann.send(&format!("GET /v2/drive/content?path=/{name}"), NONE).await;
         let policy = shown.header("content-security-policy").unwrap();
         assert!(policy.starts_with("default-src 'none'"), "{policy}");
         assert_eq!(policy.contains("sandbox"), is_sandboxed, "{name}");

@@ -15,50 +15,48 @@ async fn share(rig: &Rig, owner: &Person<'_>, member: &Person<'_>, role: &str) -
     put(rig, owner, "path=/private/team/a.txt", "one").await;
     owner
         .does(
-            "PUT /v1/drive/members",
+            "PUT /v2/drive/members",
             json!({ "path": "/private/team", "user": member.id, "role": role }),
         )
         .await;
-    text(
-        &member.finds("/v1/drive/shares", "/shares/0/role", json!(role)).await["shares"][0]["share"],
-    )
+    text(&member.finds("/v2/drive/shares", "/items/0/role", json!(role)).await["items"][0]["share"])
 }
 
 /// Waits until a file has a text, and lets its only pinned link or member have that.
 pub(super) async fn confirm(owner: &Person<'_>, path: &str, expected: &str) {
-    let content = format!("GET /v1/drive/content?path={path}");
+    let content = format!("GET /v2/drive/content?path={path}");
     until(expected, async || owner.send(&content, NONE).await.text() == expected).await;
     let pin = text(&owner.get(&format!("/v2/drive/pins?path={path}")).await["items"][0]["pin"]);
-    let base = text(&owner.get(&format!("/v1/drive/entry?path={path}")).await["file"]["revision"]);
-    owner.does(&format!("DELETE /v1/drive/pins/{pin}?path={path}&base={base}"), NONE).await;
+    let base = text(&owner.get(&format!("/v2/drive/entry?path={path}")).await["file"]["revision"]);
+    owner.does(&format!("DELETE /v2/drive/pins/{pin}?path={path}&base={base}"), NONE).await;
 }
 
 async fn is_shut_out(member: &Person<'_>, key: &str) {
     member
-        .is_refused_soon(&format!("GET /v1/drive/entries?share={key}"), "drive_share_unknown")
+        .is_refused_soon(&format!("GET /v2/drive/entries?share={key}"), "drive_share_unknown")
         .await;
     let with_path = [
-        "GET /v1/drive/entry",
-        "GET /v1/drive/content",
-        "GET /v1/drive/revisions",
+        "GET /v2/drive/entry",
+        "GET /v2/drive/content",
+        "GET /v2/drive/revisions",
         "GET /files/download",
     ];
     let with_path =
-        with_path.into_iter().chain(["PUT /v1/drive/content", "DELETE /v1/drive/entry"]);
+        with_path.into_iter().chain(["PUT /v2/drive/content", "DELETE /v2/drive/entry"]);
     let lines = with_path.map(|it| format!("{it}?share={key}&path=/a.txt"));
     let dav =
         ["GET", "PROPFIND", "PUT", "DELETE"].map(|it| format!("{it} /dav-shared/{key}/a.txt"));
-    for line in lines.chain(dav).chain([format!("GET /v1/drive/changes?share={key}&cursor=0.0")]) {
+    for line in lines.chain(dav).chain([format!("GET /v2/drive/changes?share={key}&cursor=0.0")]) {
         member.cannot(&line, NONE, "drive_share_unknown").await;
     }
     member
         .cannot(
-            "POST /v1/drive/folders",
+            "POST /v2/drive/folders",
             json!({ "share": key, "path": "/b" }),
             "drive_share_unknown",
         )
         .await;
-    member.finds("/v1/drive/shares", "/shares", json!([])).await;
+    member.finds("/v2/drive/shares", "/items", json!([])).await;
 }
 
 #[tokio::test]
@@ -67,13 +65,13 @@ async fn members_have_their_role_and_see_nothing_beside_the_folder() {
     let [ann, ben, cho] = three(&rig).await;
     let key = share(&rig, &ann, &ben, "viewer").await;
     is_shut_out(&cho, &key).await;
-    let listed = ben.get(&format!("/v1/drive/entries?share={key}")).await;
-    assert_eq!(column(&listed["entries"], "/path"), json!(["/a.txt"]));
+    let listed = ben.get(&format!("/v2/drive/entries?share={key}")).await;
+    assert_eq!(column(&listed["items"], "/path"), json!(["/a.txt"]));
     assert_eq!(read(&ben, &format!("/a.txt&share={key}")).await, "one");
     assert_eq!(put(&rig, &ben, &format!("path=/b&share={key}"), "two").await.code(), "drive_role");
     ben.cannot(&format!("DELETE /dav-shared/{key}/a.txt"), NONE, "drive_role").await;
     ben.cannot(
-        &format!("GET /v1/drive/changes?share={key}&cursor=0.0"),
+        &format!("GET /v2/drive/changes?share={key}&cursor=0.0"),
         NONE,
         "drive_cursor_expired",
     )
@@ -81,24 +79,24 @@ async fn members_have_their_role_and_see_nothing_beside_the_folder() {
 
     // What was deleted in a folder before it came into the share has no change there.
     put(&rig, &ann, "path=/private/new/secret", "hush").await;
-    ann.does("DELETE /v1/drive/entry?path=/private/new/secret", NONE).await;
-    ann.does("POST /v1/drive/moves", json!({ "from": "/private/new", "to": "/private/team/new" }))
+    ann.does("DELETE /v2/drive/entry?path=/private/new/secret", NONE).await;
+    ann.does("POST /v2/drive/moves", json!({ "from": "/private/new", "to": "/private/team/new" }))
         .await;
     let changes = ben
-        .get(&format!("/v1/drive/changes?share={key}&cursor={}", text(&listed["changes"])))
+        .get(&format!("/v2/drive/changes?share={key}&cursor={}", text(&listed["changes"])))
         .await;
-    assert_eq!(column(&changes["changes"], "/path"), json!(["/new"]));
+    assert_eq!(column(&changes["items"], "/path"), json!(["/new"]));
 
     share(&rig, &ann, &ben, "editor").await;
     assert_eq!(
         put(&rig, &ben, &format!("path=/b&share={key}"), "two").await.json()["file"]["author"],
         *ben.id
     );
-    assert_eq!(ben.get("/v1/me/storage").await["used_bytes"], 0);
-    ben.cannot(&format!("DELETE /v1/drive/entry?share={key}&path=/"), NONE, "drive_root").await;
-    ben.does(&format!("DELETE /v1/drive/entry?share={key}&path=/b"), NONE).await;
-    assert_eq!(ann.get("/v1/drive/trash").await["items"][0]["path"], "/private/team/b");
-    ben.does(&format!("DELETE /v1/drive/shares/{key}"), NONE).await;
+    assert_eq!(ben.get("/v2/me/storage").await["used_bytes"], 0);
+    ben.cannot(&format!("DELETE /v2/drive/entry?share={key}&path=/"), NONE, "drive_root").await;
+    ben.does(&format!("DELETE /v2/drive/entry?share={key}&path=/b"), NONE).await;
+    assert_eq!(ann.get("/v2/drive/trash").await["items"][0]["path"], "/private/team/b");
+    ben.does(&format!("DELETE /v2/drive/shares/{key}"), NONE).await;
     is_shut_out(&ben, &key).await;
 }
 
@@ -107,33 +105,33 @@ async fn access_ends_with_the_membership_a_block_the_folder_or_its_owner() {
     let rig = rig().await;
     let [ann, ben, mia] = three(&rig).await;
     let key = share(&rig, &ann, &ben, "editor").await;
-    ann.does(&format!("DELETE /v1/drive/members?path=/private/team&user={}", ben.id), NONE).await;
+    ann.does(&format!("DELETE /v2/drive/members?path=/private/team&user={}", ben.id), NONE).await;
     is_shut_out(&ben, &key).await;
 
     share(&rig, &ann, &ben, "editor").await;
-    ann.does(&format!("PUT /v1/me/blocks/{}", ben.id), NONE).await;
+    ann.does(&format!("PUT /v2/me/blocks/{}", ben.id), NONE).await;
     is_shut_out(&ben, &key).await;
-    ann.does(&format!("DELETE /v1/me/blocks/{}", ben.id), NONE).await;
-    ben.finds("/v1/drive/shares", "/shares/0/name", json!("team")).await;
-    ann.does("DELETE /v1/drive/entry?path=/private", NONE).await;
+    ann.does(&format!("DELETE /v2/me/blocks/{}", ben.id), NONE).await;
+    ben.finds("/v2/drive/shares", "/items/0/name", json!("team")).await;
+    ann.does("DELETE /v2/drive/entry?path=/private", NONE).await;
     is_shut_out(&ben, &key).await;
 
     let (key, of_mia) =
         (share(&rig, &ann, &ben, "editor").await, share(&rig, &mia, &ann, "viewer").await);
     let link =
-        text(&ann.does("POST /v1/drive/links", json!({ "path": "/private/team" })).await["share"]);
+        text(&ann.does("POST /v2/drive/links", json!({ "path": "/private/team" })).await["share"]);
     let suspend = json!({ "action": "suspend", "subject": { "account": mia.id } }).to_string();
     assert!(
-        rig.send(ask("POST /v1/moderation/actions").token(&rig.operator).json(suspend))
+        rig.send(ask("POST /v2/moderation/actions").token(&rig.operator).json(suspend))
             .await
             .status
             < 300
     );
     is_shut_out(&ann, &of_mia).await;
-    ann.does("POST /v1/me/deletion", json!({ "password": "correct horse" })).await;
+    ann.does("POST /v2/me/deletion", json!({ "password": "correct horse" })).await;
     is_shut_out(&ben, &key).await;
     assert_eq!(
-        rig.send(ask(&format!("GET /v1/drive/entries?share={link}"))).await.code(),
+        rig.send(ask(&format!("GET /v2/drive/entries?share={link}"))).await.code(),
         "drive_share_unknown"
     );
 }
@@ -144,15 +142,15 @@ async fn links_need_their_password_and_end() {
     let ann = Person::new(&rig, "ann").await;
     let old = text(&put(&rig, &ann, "path=/d/a", "draft").await.json()["file"]["revision"]);
     put(&rig, &ann, &format!("path=/d/a&base={old}"), "final").await;
-    let create = async |body| text(&ann.does("POST /v1/drive/links", body).await["share"]);
+    let create = async |body| text(&ann.does("POST /v2/drive/links", body).await["share"]);
     let visit = async |key: &str, more: &str| {
-        rig.send(ask(&format!("GET /v1/drive/content?share={key}{more}"))).await
+        rig.send(ask(&format!("GET /v2/drive/content?share={key}{more}"))).await
     };
 
     let locked = create(json!({ "path": "/d", "password": "open sesame" })).await;
     assert_eq!(visit(&locked, "&path=/a").await.code(), "drive_link_password");
     let unlock = |password| {
-        ask("POST /v1/drive/unlock")
+        ask("POST /v2/drive/unlock")
             .json(json!({ "share": locked, "password": password }).to_string())
     };
     assert_eq!(rig.send(unlock("open barley")).await.code(), "drive_link_password");
@@ -164,7 +162,7 @@ async fn links_need_their_password_and_end() {
     );
     assert_eq!(put(&rig, &ann, &format!("path=/b&share={key}"), "x").await.code(), "drive_role");
     assert_eq!(visit(&key[..53], "&path=/a").await.code(), "drive_share_unknown");
-    ann.does(&format!("DELETE /v1/drive/links/{locked}"), NONE).await;
+    ann.does(&format!("DELETE /v2/drive/links/{locked}"), NONE).await;
     assert_eq!(visit(&key, "&path=/a").await.code(), "drive_share_unknown");
 
     // Nothing is written meanwhile: a read alone has to see that the time is over.
@@ -181,16 +179,16 @@ async fn locks_end_with_the_right_to_write() {
     let rig = rig().await;
     let [ann, ben, _] = three(&rig).await;
     let demotion = json!({ "path": "/private/team", "user": ben.id, "role": "viewer" });
-    let removal = format!("DELETE /v1/drive/members?path=/private/team&user={}", ben.id);
-    for (line, body) in [("PUT /v1/drive/members", demotion), (&removal, NONE)] {
+    let removal = format!("DELETE /v2/drive/members?path=/private/team&user={}", ben.id);
+    for (line, body) in [("PUT /v2/drive/members", demotion), (&removal, NONE)] {
         let lock = format!("LOCK /dav-shared/{}/a.txt", share(&rig, &ann, &ben, "editor").await);
         assert_eq!(
             rig.send(ask(&lock).token(&ben.token).bytes(super::webdav::LOCK)).await.status,
             200
         );
-        ann.cannot("DELETE /v1/drive/entry?path=/private/team/a.txt", NONE, "drive_locked").await;
+        ann.cannot("DELETE /v2/drive/entry?path=/private/team/a.txt", NONE, "drive_locked").await;
         ann.does(line, body).await;
-        ann.does("DELETE /v1/drive/entry?path=/private/team/a.txt", NONE).await;
+        ann.does("DELETE /v2/drive/entry?path=/private/team/a.txt", NONE).await;
     }
 }
 
@@ -200,13 +198,13 @@ async fn one_file_is_shared_and_its_member_is_notified() {
     let [ann, ben, _] = three(&rig).await;
     let first = text(&put(&rig, &ann, "path=/d/plan.txt", "one").await.json()["file"]["revision"]);
     ann.does(
-        "PUT /v1/drive/members",
+        "PUT /v2/drive/members",
         json!({ "path": "/d/plan.txt", "user": ben.id, "role": "editor" }),
     )
     .await;
-    let shares = ben.finds("/v1/drive/shares", "/shares/0/is_file", json!(true)).await;
-    let key = text(&shares["shares"][0]["share"]);
-    let told = ben.finds("/v1/me/notifications", "/items/0/excerpt", json!("plan.txt")).await;
+    let shares = ben.finds("/v2/drive/shares", "/items/0/is_file", json!(true)).await;
+    let key = text(&shares["items"][0]["share"]);
+    let told = ben.finds("/v2/me/notifications", "/items/0/excerpt", json!("plan.txt")).await;
     assert_eq!(told["items"][0]["link"], format!("/drive?share={key}"));
 
     let edit = format!("path=/&share={key}&base={first}");
@@ -216,18 +214,18 @@ async fn one_file_is_shared_and_its_member_is_notified() {
         put(&rig, &ben, &format!("path=/b&share={key}"), "b").await.code(),
         "drive_not_folder"
     );
-    ben.cannot(&format!("DELETE /v1/drive/entry?share={key}&path=/"), NONE, "drive_root").await;
-    let folder = ann.get("/v1/drive/entry?path=/d").await["entry"].take();
+    ben.cannot(&format!("DELETE /v2/drive/entry?share={key}&path=/"), NONE, "drive_root").await;
+    let folder = ann.get("/v2/drive/entry?path=/d").await["entry"].take();
     let outside = json!({ "share": key, "entries": [{ "entry": folder, "mode": 0o777 }] });
-    ben.cannot("POST /v1/drive/attributes", outside, "drive_changed").await;
+    ben.cannot("POST /v2/drive/attributes", outside, "drive_changed").await;
     assert_eq!(read(&ann, "/d/plan.txt").await, "two");
-    ben.does("POST /v1/drive/revisions", json!({ "share": key, "path": "/", "revision": first }))
+    ben.does("POST /v2/drive/revisions", json!({ "share": key, "path": "/", "revision": first }))
         .await;
     assert_eq!(read(&ben, &format!("/&share={key}")).await, "one");
 
-    ann.does(&format!("DELETE /v1/drive/members?path=/d/plan.txt&user={}", ben.id), NONE).await;
+    ann.does(&format!("DELETE /v2/drive/members?path=/d/plan.txt&user={}", ben.id), NONE).await;
     is_shut_out(&ben, &key).await;
-    ben.finds("/v1/me/notifications", "/items", json!([])).await;
+    ben.finds("/v2/me/notifications", "/items", json!([])).await;
 }
 
 #[tokio::test]
@@ -237,7 +235,7 @@ async fn search_finds_and_counts_what_is_shared_while_it_is() {
     for folder in ["team/sub", "other/a", "other/b", "other/c"] {
         put(&rig, &ann, &format!("path=/private/{folder}/budget"), "1").await;
     }
-    let search = "/v1/search?q=budget&kind=drive&limit=1";
+    let search = "/v2/search?q=budget&kind=drive&limit=1";
     let key = share(&rig, &ann, &ben, "viewer").await;
     ann.finds(search, "/total", json!(4)).await;
     let page = ben.finds(search, "/items/0/drive/path", json!("/sub/budget")).await;
@@ -247,17 +245,17 @@ async fn search_finds_and_counts_what_is_shared_while_it_is() {
     let (outside, inside) = ("/private/other", "/private/team/other");
     let member = json!({ "path": "/private/team", "user": ben.id, "role": "viewer" });
     for (line, body, total) in [
-        ("POST /v1/drive/moves", json!({ "from": outside, "to": inside }), 4),
-        ("POST /v1/drive/moves", json!({ "from": inside, "to": outside }), 1),
-        (&format!("DELETE /v1/drive/members?path=/private/team&user={}", ben.id), NONE, 0),
-        ("PUT /v1/drive/members", member, 1),
-        (&format!("PUT /v1/me/blocks/{}", ben.id), NONE, 0),
-        (&format!("DELETE /v1/me/blocks/{}", ben.id), NONE, 1),
+        ("POST /v2/drive/moves", json!({ "from": outside, "to": inside }), 4),
+        ("POST /v2/drive/moves", json!({ "from": inside, "to": outside }), 1),
+        (&format!("DELETE /v2/drive/members?path=/private/team&user={}", ben.id), NONE, 0),
+        ("PUT /v2/drive/members", member, 1),
+        (&format!("PUT /v2/me/blocks/{}", ben.id), NONE, 0),
+        (&format!("DELETE /v2/me/blocks/{}", ben.id), NONE, 1),
     ] {
         ann.does(line, body).await;
         ben.finds(search, "/total", json!(total)).await;
     }
     let suspend = json!({ "action": "suspend", "subject": { "account": ann.id } }).to_string();
-    rig.send(ask("POST /v1/moderation/actions").token(&rig.operator).json(suspend)).await;
+    rig.send(ask("POST /v2/moderation/actions").token(&rig.operator).json(suspend)).await;
     ben.finds(search, "/total", json!(0)).await;
 }

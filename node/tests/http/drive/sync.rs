@@ -178,7 +178,7 @@ async fn patterns_hold_from_their_download_on_and_delete_nothing() {
 
     // Neither a deleted folder, a malformed rule nor a conflict lets out what is ignored.
     device.write("d/b", "secret");
-    ann.does("DELETE /v1/drive/entry?path=/d", NONE).await;
+    ann.does("DELETE /v2/drive/entry?path=/d", NONE).await;
     device.sync().await;
     let replace =
         async |text| rig.send(ask("PUT /dav/.roostignore").token(&ann.token).bytes(text)).await;
@@ -208,12 +208,12 @@ async fn a_missing_root_or_an_unconfirmed_deletion_deletes_nothing() {
     fs::rename(&device.folder, &away).unwrap();
     assert!(device.run(&[], false).await.contains("No such file"));
     fs::rename(&away, &device.folder).unwrap();
-    ann.does("POST /v1/drive/moves", json!({ "from": "/backup", "to": "/away" })).await;
+    ann.does("POST /v2/drive/moves", json!({ "from": "/backup", "to": "/away" })).await;
     assert!(device.run(&[], false).await.contains("/backup is gone"));
     put(&rig, &ann, "path=/backup/other", "1").await;
     assert!(device.run(&[], false).await.contains("/backup is another folder"));
-    ann.does("POST /v1/drive/moves", json!({ "from": "/backup", "to": "/away/d/other" })).await;
-    ann.does("POST /v1/drive/moves", json!({ "from": "/away", "to": "/backup" })).await;
+    ann.does("POST /v2/drive/moves", json!({ "from": "/backup", "to": "/away/d/other" })).await;
+    ann.does("POST /v2/drive/moves", json!({ "from": "/away", "to": "/backup" })).await;
 
     device.sync().await;
     let copy = Device::new("copy", &rig, &ann);
@@ -226,14 +226,14 @@ async fn a_missing_root_or_an_unconfirmed_deletion_deletes_nothing() {
     assert!(device.run(&[], false).await.contains("7 of 7 files would be deleted"));
     assert_eq!(paths(&ann).await.len(), 10);
     device.run(&["--allow-deletes"], true).await;
-    assert_eq!(ann.get("/v1/drive/trash").await["items"].as_array().map(Vec::len), Some(1));
+    assert_eq!(ann.get("/v2/drive/trash").await["items"].as_array().map(Vec::len), Some(1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_name_that_would_leave_the_folder_is_refused() {
     let rig = rig().await;
     let ann = Person::new(&rig, "ann").await;
-    let entries = json!({ "entries": [{ "entry": ann.id, "path": "/../escaped", "file": null }], "changes": "0.0" });
+    let entries = json!({ "items": [{ "entry": ann.id, "path": "/../escaped", "file": null }], "next": null, "changes": "0.0" });
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let device = Device {
         url: format!("http://{}", listener.local_addr().unwrap()),
@@ -256,7 +256,7 @@ async fn watching_follows_both_sides_and_stores_no_torn_file() {
     put(&rig, &ann, "path=/d/a", "1").await;
     until("the file arrives", async || matching(device.files(), |it| *it == ["d/a=1"])).await;
     assert!(device.run(&[], false).await.contains("in use by another"));
-    ann.does("DELETE /v1/drive/entry?path=/d", NONE).await;
+    ann.does("DELETE /v2/drive/entry?path=/d", NONE).await;
     until("the folder is removed", async || !device.folder.join("d").exists()).await;
 
     // Each version is one letter, written in place. A revision may be cut short as the file was, but never has two letters.
@@ -265,12 +265,9 @@ async fn watching_follows_both_sides_and_stores_no_torn_file() {
         sleep(WRITE_INTERVAL).await;
     }
     device.write("busy", "done");
-    ann.finds("/v1/drive/entries", "/entries/0/file/size", json!(4)).await;
-    for revision in ann.get("/v1/drive/revisions?path=/busy").await["revisions"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .skip(1)
+    ann.finds("/v2/drive/entries", "/items/0/file/size", json!(4)).await;
+    for revision in
+        ann.get("/v2/drive/revisions?path=/busy").await["items"].as_array().unwrap().iter().skip(1)
     {
         let text =
             read(&ann, &format!("/busy&revision={}", revision["revision"].as_str().unwrap())).await;

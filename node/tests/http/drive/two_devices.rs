@@ -102,8 +102,8 @@ async fn links_follow_renames_swaps_and_saves() {
         .await;
     let mut links = Vec::new();
     for (path, below) in [("/d", "/x"), ("/e", "/x"), ("/f", "/"), ("/n", "/")] {
-        let share = text(&ann.does("POST /v1/drive/links", json!({ "path": path })).await["share"]);
-        links.push(format!("GET /v1/drive/content?share={share}&path={below}"));
+        let share = text(&ann.does("POST /v2/drive/links", json!({ "path": path })).await["share"]);
+        links.push(format!("GET /v2/drive/content?share={share}&path={below}"));
     }
     let shown = async || {
         let mut texts = Vec::new();
@@ -153,7 +153,7 @@ async fn a_withdrawn_file_stays_out_of_its_shared_folder_when_its_new_name_is_ta
     let rig = rig().await;
     let (home, ann) = Home::new("withdrawn", &rig).await;
     home.does("mkdir a/d a/out; echo public >a/d/x; run a").await;
-    ann.does("POST /v1/drive/links", json!({ "path": "/d" })).await;
+    ann.does("POST /v2/drive/links", json!({ "path": "/d" })).await;
     home.does(
         "mkdir c; run a b c; mv a/d/x a/d/y; echo other >a/out/x; run a
         mv b/d/x b/out/x; echo private >b/out/x; run b; mv c/d/x c/d/z; run c a
@@ -167,7 +167,7 @@ async fn a_withdrawn_folder_keeps_a_file_that_others_move_within_the_shared_one(
     let rig = rig().await;
     let (home, ann) = Home::new("withdrawn-folder", &rig).await;
     home.does("mkdir -p a/d/sub; echo public >a/d/sub/x; run a").await;
-    ann.does("POST /v1/drive/links", json!({ "path": "/d" })).await;
+    ann.does("POST /v2/drive/links", json!({ "path": "/d" })).await;
     home.does(
         "mkdir c; run a b c; mv a/d/sub/x a/d/y; run a
         mv b/d/sub b/sub; echo private >b/sub/x; run b; mv c/d/sub/x c/d/z; run c a
@@ -181,7 +181,7 @@ async fn a_folder_enters_a_shared_one_only_after_its_held_deletions() {
     let rig = rig().await;
     let (home, ann) = Home::new("entering-folder", &rig).await;
     home.does("mkdir -p a/d a/p/s; (cd a; touch 1 2 3; cd p/s; touch 4 5 6 public); run a").await;
-    ann.does("POST /v1/drive/links", json!({ "path": "/d" })).await;
+    ann.does("POST /v2/drive/links", json!({ "path": "/d" })).await;
     home.does(
         "mv a/p/s/public a/p; rm -r a/p/s a/[123]; mv a/p a/d
         fails a '6 of 7 files'; fails a '6 of 7 files' '/d/p: it waits for'; run b; is '' ls b/d
@@ -205,15 +205,15 @@ async fn a_link_shows_a_write_into_its_file_but_no_other_file() {
         ("cd ../../c; sed -i s/$/!/ p", Some("public")),
     ];
     home.does("for it in $(seq 0 7); do mkdir a/$it; echo public >a/$it/p; echo secret >a/$it/s; done; run a").await;
-    ann.does("PUT /v1/drive/members", json!({ "path": "/7", "user": bob.id, "role": "editor" }))
+    ann.does("PUT /v2/drive/members", json!({ "path": "/7", "user": bob.id, "role": "editor" }))
         .await;
-    bob.finds("/v1/drive/shares", "/shares/0/name", json!("7")).await;
+    bob.finds("/v2/drive/shares", "/items/0/name", json!("7")).await;
     home.write("bob", &bob.token);
     home.does("mkdir c; run 'c --token-file bob --share 7'").await;
     let mut routes = Vec::new();
     for (row, (edits, _)) in rows.iter().enumerate() {
-        let link = ann.does("POST /v1/drive/links", json!({ "path": format!("/{row}/p") })).await;
-        routes.push(format!("GET /v1/drive/content?share={}&path=/", text(&link["share"])));
+        let link = ann.does("POST /v2/drive/links", json!({ "path": format!("/{row}/p") })).await;
+        routes.push(format!("GET /v2/drive/content?share={}&path=/", text(&link["share"])));
         home.does(&format!("cd a/{row}; {edits}")).await;
     }
     home.does(
@@ -225,7 +225,7 @@ async fn a_link_shows_a_write_into_its_file_but_no_other_file() {
         let answer = ann.send(route, NONE).await;
         assert_eq!((answer.status != 404).then(|| answer.text().trim()), expected, "{edits}");
     }
-    ann.finds("/v1/me/notifications", "/items/0/category", json!("drive_pin")).await;
+    ann.finds("/v2/me/notifications", "/items/0/category", json!("drive_pin")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -303,7 +303,7 @@ async fn a_restored_file_stays_out_of_what_has_taken_its_name() {
         mkdir a/d; echo new >a/f; run a",
     ).await;
     for path in ["/d", "/e", "/f"] {
-        ann.does("POST /v1/drive/links", json!({ "path": path })).await;
+        ann.does("POST /v2/drive/links", json!({ "path": path })).await;
     }
     home.does(
         "run a; rm a/f; run 'a --restore e/s/x' 'a --restore /' a b
@@ -482,12 +482,12 @@ async fn full_batches_arrive_but_for_a_refused_file() {
         fails a /z '950 uploaded'; run b; diff -rx .roost -x z a b; is '1 z' cat b/z a/z"#,
     )
     .await;
-    let page = ann.does("GET /v1/drive/entries?limit=101", NONE).await;
-    let (first, others) = page["entries"].as_array().unwrap().split_first().unwrap();
+    let page = ann.does("GET /v2/drive/entries?limit=101", NONE).await;
+    let (first, others) = page["items"].as_array().unwrap().split_first().unwrap();
     let content = &first["file"]["content"];
     let edit = |it: &Value| json!({ "path": it["path"], "base": it["file"]["revision"], "content": content });
     let files: Vec<_> = others.iter().map(edit).collect();
-    ann.does("POST /v1/drive/commits", json!({ "files": files })).await;
+    ann.does("POST /v2/drive/commits", json!({ "files": files })).await;
     assert_eq!(read(&ann, &text(&others[99]["path"])).await, "1\n");
 }
 
@@ -499,8 +499,8 @@ async fn members_synchronize_a_shared_folder_by_their_role() {
     home.write("a/large", &noise(1, 5 << 20));
     home.does("touch a/empty; echo 1 >a/both; run '--path /team a'").await;
     let member = |role| json!({ "path": "/team", "user": bob.id, "role": role });
-    ann.does("PUT /v1/drive/members", member("editor")).await;
-    bob.finds("/v1/drive/shares", "/shares/0/name", json!("team")).await;
+    ann.does("PUT /v2/drive/members", member("editor")).await;
+    bob.finds("/v2/drive/shares", "/items/0/name", json!("team")).await;
     home.does(
         "b='b --token-file bob --share team'; run \"$b\"
         mkdir -p b/d/e; mv b/large b/d/e; echo more >>b/d/e/large; rm b/empty; touch b/d/new; chmod 700 b/d/new
@@ -508,7 +508,7 @@ async fn members_synchronize_a_shared_folder_by_their_role() {
         diff -rx .roost a b; is '2 3' cat a/both*; is 700 stat -c %a a/d/new; is a/d/e/large ls a/d*/e*/*",
     )
     .await;
-    ann.does("PUT /v1/drive/members", member("viewer")).await;
+    ann.does("PUT /v2/drive/members", member("viewer")).await;
     home.does("echo 4 | tee b/both a/news; run a; fails 'b --token-file bob' drive_role; is '4 4' cat b/both b/news").await;
     assert_eq!(read(&ann, "/team/both").await, "2\n");
 }

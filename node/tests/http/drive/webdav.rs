@@ -24,7 +24,7 @@ pub(super) fn script(name: &str) -> String {
 }
 
 pub(super) async fn key(user: &Person<'_>, body: Value) -> [String; 2] {
-    let key = user.does("POST /v1/me/access-keys", body).await;
+    let key = user.does("POST /v2/me/access-keys", body).await;
     ["access_key_id", "secret_access_key"].map(|it| text(&key[it]))
 }
 
@@ -77,11 +77,11 @@ async fn rclone_synchronizes_and_checks() {
     let said = rclone(&["check", "--download", "files", ":webdav:old/day"]).await;
     assert!(said.contains("0 differences") && said.contains("4 matching"), "{said}");
     rclone(&["moveto", ":webdav:old/day/b.txt", ":webdav:old/day/B.txt"]).await;
-    assert_eq!(ann.get("/v1/drive/entry?path=/old/day/b.txt").await["name"], "B.txt");
+    assert_eq!(ann.get("/v2/drive/entry?path=/old/day/b.txt").await["name"], "B.txt");
     for [from, to] in [["B.txt", "é"], ["é", "e\u{301}"], ["e\u{301}", "é"]] {
         rclone(&["moveto", &format!(":webdav:old/day/{from}"), &format!(":webdav:old/day/{to}")])
             .await;
-        assert_eq!(ann.get("/v1/drive/entry?path=/old/day/%C3%A9").await["name"], to);
+        assert_eq!(ann.get("/v2/drive/entry?path=/old/day/%C3%A9").await["name"], to);
     }
 }
 
@@ -163,9 +163,9 @@ async fn an_upload_that_is_overtaken_short_or_locked_out_stores_nothing() {
     ] {
         assert_eq!(send("PUT /dav/a", header, "short").await.status, status, "{header}");
     }
-    let revisions = ann.get("/v1/drive/revisions?path=/a").await;
+    let revisions = ann.get("/v2/drive/revisions?path=/a").await;
     assert_eq!(
-        (read(&ann, "/a").await, column(&revisions["revisions"], "/size")),
+        (read(&ann, "/a").await, column(&revisions["items"], "/size")),
         ("two".into(), json!([3, 3]))
     );
 }
@@ -194,16 +194,16 @@ async fn a_report_has_the_changes_and_a_listing_is_whole_or_an_error() {
     let (_, hrefs, token) = report("").await;
     assert_eq!(hrefs, ["/dav/d/", "/dav/d/a"]);
     assert_eq!(report(&token).await, (207, Vec::new(), token.clone()));
-    ann.does("POST /v1/drive/moves", json!({ "from": "/d/a", "to": "/d/b" })).await;
+    ann.does("POST /v2/drive/moves", json!({ "from": "/d/a", "to": "/d/b" })).await;
     assert_eq!(report(&token).await.1, ["/dav/d/b", "/dav/d/a"]);
     assert_eq!(report("urn:roost:drive:9.9").await.0, 403);
 
-    let content = ann.get("/v1/drive/entry?path=/d/b").await["file"]["content"].take();
+    let content = ann.get("/v2/drive/entry?path=/d/b").await["file"]["content"].take();
     for page in 0..11 {
         let files: Vec<_> = (0..100)
             .map(|it| json!({ "path": format!("/many/{page}-{it}"), "content": content }))
             .collect();
-        ann.does("POST /v1/drive/commits", json!({ "files": files })).await;
+        ann.does("POST /v2/drive/commits", json!({ "files": files })).await;
     }
     let listed = rig.send(ask("PROPFIND /dav/many").token(&ann.token).header("Depth: 1")).await;
     assert_eq!(listed.text().matches("<D:response>").count(), 1_101);
@@ -247,11 +247,11 @@ async fn a_save_by_way_of_a_backup_keeps_the_file_and_another_case_is_another_na
         let answer = rig.send(ask(line).token(&ann.token).header(header).bytes(body)).await;
         assert_eq!(answer.status, status, "{line}: {answer:?}");
     }
-    ann.does("DELETE /v1/drive/trash", NONE).await;
-    let entries = ann.get("/v1/drive/entries?path=/d").await["entries"].take();
+    ann.does("DELETE /v2/drive/trash", NONE).await;
+    let entries = ann.get("/v2/drive/entries?path=/d").await["items"].take();
     assert_eq!(column(&entries, "/entry"), json!([entry]));
     assert!(text(&entries[0]["file"]["modified_at"]).starts_with("2015-01-01"), "{entries}");
-    let revisions = ann.get("/v1/drive/revisions?path=/d/doc").await["revisions"].take();
+    let revisions = ann.get("/v2/drive/revisions?path=/d/doc").await["items"].take();
     assert_eq!(
         (read(&ann, "/d/doc").await, column(&revisions, "/size")),
         ("two".into(), json!([3, 3]))
@@ -273,7 +273,7 @@ async fn a_link_shows_a_write_into_its_file_but_no_other_file() {
     ];
     for (case, (steps, expected)) in cases.into_iter().enumerate() {
         put(&rig, &ann, &format!("path=/{case}/n"), "old").await;
-        let link = ann.does("POST /v1/drive/links", json!({ "path": format!("/{case}/n") })).await;
+        let link = ann.does("POST /v2/drive/links", json!({ "path": format!("/{case}/n") })).await;
         for step in steps.split(", ") {
             let words: Vec<_> = step.split(' ').collect();
             let request = ask(&format!("{} /dav/{case}/{}", words[0], words[1])).token(&ann.token);
@@ -284,7 +284,7 @@ async fn a_link_shows_a_write_into_its_file_but_no_other_file() {
             };
             assert!(rig.send(request).await.status < 300, "{steps}: {step}");
         }
-        let visit = format!("GET /v1/drive/content?share={}", text(&link["share"]));
+        let visit = format!("GET /v2/drive/content?share={}", text(&link["share"]));
         let shown = rig.send(ask(&visit)).await;
         assert_eq!((shown.status != 404).then(|| shown.text()), expected, "{steps}");
     }

@@ -52,17 +52,17 @@ async fn drive_hands_out_what_is_clean(rig: &Rig, virus: &str) {
         [("/clean", "hello", 200, 200), ("/large", &large, 200, 403), ("/virus", virus, 403, 403)];
     for (path, text, of_owner, of_visitor) in cases {
         let file = put(rig, &ben, &format!("path={path}"), text).await.json();
-        let link = ben.does("POST /v1/drive/links", json!({ "path": path })).await;
+        let link = ben.does("POST /v2/drive/links", json!({ "path": path })).await;
         let ranges =
             json!({ "ranges": [{ "content": file["file"]["content"], "from": 0, "to": 5 }] });
-        assert_eq!(ben.send("POST /v1/drive/ranges", ranges).await.status, of_owner, "{path}");
+        assert_eq!(ben.send("POST /v2/drive/ranges", ranges).await.status, of_owner, "{path}");
         assert_eq!(ben.send(&format!("GET /dav{path}"), NONE).await.status, of_owner, "{path}");
         let visit =
-            format!("GET /v1/drive/content?share={}", link["share"].as_str().expect("a key"));
+            format!("GET /v2/drive/content?share={}", link["share"].as_str().expect("a key"));
         assert_eq!(rig.send(ask(&visit)).await.status, of_visitor, "{path}");
     }
     put(rig, &ben, "path=/virus.png", virus).await;
-    ben.cannot("GET /v1/drive/thumbnail?path=/virus.png", NONE, "drive_file_unsafe").await;
+    ben.cannot("GET /v2/drive/thumbnail?path=/virus.png", NONE, "drive_file_unsafe").await;
     let members = unzip(rig, &ben.token, "names=clean/virus/large").await;
     assert_eq!(column(&members, "/name"), json!(["clean", "virus (left out).txt", "large"]));
     assert_eq!(members[1]["text"], "The file has a virus.");
@@ -109,13 +109,13 @@ async fn files_with_a_virus_are_not_shown() {
     // What cannot be scanned waits, and is scanned later.
     clamd.kill().await.expect("it runs");
     let unscanned =
-        rig.send(ask("PUT /v1/drive/content?path=/new").token(&ann.token).bytes("new")).await;
-    let refused = rig.send(ask("GET /v1/drive/content?path=/new").token(&ann.token)).await;
+        rig.send(ask("PUT /v2/drive/content?path=/new").token(&ann.token).bytes("new")).await;
+    let refused = rig.send(ask("GET /v2/drive/content?path=/new").token(&ann.token)).await;
     assert_eq!((unscanned.status, &*refused.code()), (201, "drive_scan_failed"));
     let waiting = upload(&rig, &ann, "later.txt", b"later").await;
     // The first attempt has failed once its job waits for the next.
     counts(&rig, "media.process", "delayed", 1).await;
-    let line = format!("GET /v1/me/files/{}", waiting.field("file"));
+    let line = format!("GET /v2/me/files/{}", waiting.field("file"));
     let found = rig.send(ask(&line).token(&ann.token)).await.json();
     assert_eq!(found["state"], json!("waiting"), "{found}");
     let _clamd = start(&program, &folder, address).await;

@@ -12,7 +12,7 @@ use testkit::until;
 use super::count_under;
 use super::replays::{reply, stored_replies};
 
-const PATH: &str = "/v1/test/jar";
+const PATH: &str = "/v2/test/jar";
 const LOCKED: ProblemClass = ProblemClass { status: 403, code: "jar_locked" };
 const PARTLY_DONE: ProblemClass = ProblemClass { status: 409, code: "partly_done" };
 
@@ -190,7 +190,7 @@ async fn a_full_disk_replays_and_deletes_and_stores_no_new_refusal() {
     let (rig, token) = (&site.rig, &site.ann.token);
     let refused = site.save(FAR, Mode::Locked, "old").await;
     assert_eq!(refused.code(), "jar_locked");
-    let post = rig.send(ask("POST /v1/posts").token(token).json(r#"{"body": "Hello"}"#)).await;
+    let post = rig.send(ask("POST /v2/posts").token(token).json(r#"{"body": "Hello"}"#)).await;
     assert_eq!(rig.send(ask("PUT /dav/a").token(token).bytes("one")).await.status, 201);
     rig.client.node().disk().set_reserve(u64::MAX);
     let is_refused = async |jar| calls::call(&rig.client, &jar, &Mode::Locked).await.is_err();
@@ -205,12 +205,12 @@ async fn a_full_disk_replays_and_deletes_and_stores_no_new_refusal() {
     }
     assert_eq!(stored_replies(rig).await, stored);
 
-    for line in [&format!("DELETE /v1/me/posts/{}", post.field("post")), "DELETE /dav/a"] {
+    for line in [&format!("DELETE /v2/posts/{}", post.field("post")), "DELETE /dav/a"] {
         let deleted = rig.send(ask(line).token(token).key("delete")).await;
         assert_eq!(deleted.status, 204, "{line}: {deleted:?}");
     }
     let action = |name| {
-        let line = format!("DELETE /v1/operator/alert-receivers/{name}");
+        let line = format!("DELETE /v2/operator/alert-receivers/{name}");
         rig.send(ask(&line).token(&rig.operator).key("action"))
     };
     action("one").await;

@@ -53,14 +53,14 @@ fn keyed(line: &str, token: &str, key: &str, body: &Value) -> Ask {
 
 /// Signs a user of the application up, and yields the account.
 async fn sign_up(rig: &Rig) -> String {
-    let request = ask("PUT /v1/operator/users/ann").token(&rig.operator).json("{}");
+    let request = ask("PUT /v2/operator/users/ann").token(&rig.operator).json("{}");
     rig.send(request).await.field("user")
 }
 
 #[tokio::test]
 async fn a_repeated_deletion_spares_the_next_account() {
     let rig = rig().await;
-    let delete = keyed("DELETE /v1/operator/users/ann", &rig.operator, "delete", &NONE);
+    let delete = keyed("DELETE /v2/operator/users/ann", &rig.operator, "delete", &NONE);
     let old = sign_up(&rig).await;
     assert_eq!(rig.send(delete.clone()).await.status, 204);
     let new = sign_up(&rig).await;
@@ -73,17 +73,17 @@ async fn a_repeated_deletion_spares_the_next_account() {
 async fn a_refusal_by_a_query_stays_and_uses_up_its_key() {
     let rig = rig().await;
     let [ann, ben, _] = three(&rig).await;
-    let talk = ann.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
+    let talk = ann.starts(&format!("PUT /v2/me/conversations/{}", ben.id), NONE).await;
     let say = |body: &str| {
         let message = json!({ "client_id": "1", "body": body });
         rig.send(keyed(&format!("POST {talk}/messages"), &ann.token, "say", &message))
     };
-    ben.does(&format!("PUT /v1/me/blocks/{}", ann.id), NONE).await;
-    ann.is_refused_soon(&format!("GET /v1/users/{}/counts", ben.id), "user_blocked").await;
+    ben.does(&format!("PUT /v2/me/blocks/{}", ann.id), NONE).await;
+    ann.is_refused_soon(&format!("GET /v2/users/{}/counts", ben.id), "user_blocked").await;
     let first = say("Go away").await;
     assert_eq!(first.code(), "user_blocked");
-    ben.does(&format!("DELETE /v1/me/blocks/{}", ann.id), NONE).await;
-    let counts = format!("GET /v1/users/{}/counts", ben.id);
+    ben.does(&format!("DELETE /v2/me/blocks/{}", ann.id), NONE).await;
+    let counts = format!("GET /v2/users/{}/counts", ben.id);
     until("the block has ended", async || ann.send(&counts, NONE).await.status == 200).await;
 
     assert_eq!(reply(&say("Go away").await), reply(&first));
@@ -113,18 +113,18 @@ impl Operation for ReadAndCount {
 
 #[tokio::test]
 async fn answers_that_are_too_long_to_store_must_not_have_changed() {
-    let route = Route::operation::<ReadAndCount>(Method::Post, "/v1/test/read");
+    let route = Route::operation::<ReadAndCount>(Method::Post, "/v2/test/read");
     let rig = Rig::serving(&quick(), vec![Service::new("reads").route(route)]).await;
     let ann = rig.register("ann").await;
     let read = |times: u16| {
         let body = json!({ "times": times });
-        rig.send(keyed("POST /v1/test/read", &ann.token, &times.to_string(), &body))
+        rig.send(keyed("POST /v2/test/read", &ann.token, &times.to_string(), &body))
     };
     for (times, count) in [(10, 1), (1_000, 2), (10, 1), (1_000, 2)] {
         assert_eq!(read(times).await.json(), count, "{times}");
     }
     let log_in = json!({ "handle": "ann", "password": "correct horse" }).to_string();
-    assert_eq!(rig.send(ask("POST /v1/sessions").json(log_in)).await.status, 201);
+    assert_eq!(rig.send(ask("POST /v2/sessions").json(log_in)).await.status, 201);
     assert_eq!(read(10).await.json(), 1);
     assert_eq!(read(1_000).await.code(), "request_expired");
     assert_eq!(rig.count(&ann).await, 2);
@@ -136,13 +136,13 @@ async fn an_ended_token_gets_the_reply_to_the_request_that_ended_it_and_nothing_
     let ann = rig.register("ann").await;
     let (post, change) =
         (json!({ "body": "Hello" }), json!({ "old": "correct horse", "new": "battery staple" }));
-    let publish = keyed("POST /v1/posts", &ann.token, "post", &post);
+    let publish = keyed("POST /v2/posts", &ann.token, "post", &post);
     assert_eq!(rig.send(publish.clone()).await.status, 201);
-    let put = |token: &str, key: &str, body: &Value| keyed("PUT /v1/me/password", token, key, body);
+    let put = |token: &str, key: &str, body: &Value| keyed("PUT /v2/me/password", token, key, body);
     let first = rig.send(put(&ann.token, "change", &change)).await;
     assert_eq!(first.status, 200, "{first:?}");
     until("the token has ended", async || {
-        rig.send(ask("GET /v1/me").token(&ann.token)).await.status == 401
+        rig.send(ask("GET /v2/me").token(&ann.token)).await.status == 401
     })
     .await;
 
@@ -158,7 +158,7 @@ async fn an_ended_token_gets_the_reply_to_the_request_that_ended_it_and_nothing_
         ("another body", put(&ann.token, "change", &json!({ "old": "a", "new": "b" }))),
         ("bad input", put(&ann.token, "change", &json!({ "colour": 1 }))),
         ("an earlier request", publish),
-        ("a new request", keyed("POST /v1/posts", &ann.token, "new", &post)),
+        ("a new request", keyed("POST /v2/posts", &ann.token, "new", &post)),
     ];
     for (what, request) in refused {
         assert_eq!(rig.send(request).await.code(), "token_invalid", "{what}");
@@ -171,11 +171,11 @@ async fn a_replaced_token_cannot_guess_the_key_to_its_successor() {
     let rig = rig().await;
     for (handle, key, expected) in [("ann", "1", 401), ("ben", UUID, 200)] {
         let old = rig.register(handle).await.token;
-        let refresh = keyed("POST /v1/me/session/refresh", &old, key, &NONE);
+        let refresh = keyed("POST /v2/me/session/refresh", &old, key, &NONE);
         let new = rig.send(refresh.clone()).await.field("token");
-        assert_eq!(rig.send(ask("DELETE /v1/me/session").token(&new)).await.status, 204);
+        assert_eq!(rig.send(ask("DELETE /v2/me/session").token(&new)).await.status, 204);
         until("the old token has ended", async || {
-            rig.send(ask("GET /v1/me").token(&old)).await.status == 401
+            rig.send(ask("GET /v2/me").token(&old)).await.status == 401
         })
         .await;
         assert_eq!(rig.send(refresh).await.status, expected, "{key}");
@@ -186,18 +186,18 @@ async fn a_replaced_token_cannot_guess_the_key_to_its_successor() {
 async fn keys_outlast_the_upgrade() {
     let rig = Rig::of_previous_release(&quick()).await;
     let account = json!({ "handle": "ben", "password": "correct horse" }).to_string();
-    let register = ask("POST /v1/accounts").key("1").json(account.clone());
+    let register = ask("POST /v2/accounts").key("1").json(account.clone());
     let token = rig.send(register.clone()).await.field("token");
-    let post = keyed("POST /v1/posts", &token, UUID, &json!({ "body": "Hello" }));
-    let delete = keyed("DELETE /v1/operator/users/ann", &rig.operator, "delete", &NONE);
+    let post = keyed("POST /v2/posts", &token, UUID, &json!({ "body": "Hello" }));
+    let delete = keyed("DELETE /v2/operator/users/ann", &rig.operator, "delete", &NONE);
     sign_up(&rig).await;
     assert_eq!(rig.send(delete.clone()).await.status, 204);
     let group = json!({ "kind": "group", "name": "Tea" });
-    let group = rig.send(keyed("POST /v1/conversations", &token, "group", &group)).await;
-    let messages = format!("POST /v1/conversations/{}/messages", group.field("conversation"));
+    let group = rig.send(keyed("POST /v2/conversations", &token, "group", &group)).await;
+    let messages = format!("POST /v2/conversations/{}/messages", group.field("conversation"));
     // Release 5 sends other commands for these two.
     let say = keyed(&messages, &token, "say", &json!({ "client_id": "1", "body": "Hello" }));
-    let log_in = ask("POST /v1/sessions").key(UUID).json(account);
+    let log_in = ask("POST /v2/sessions").key(UUID).json(account);
     let mut sent = Vec::new();
     for request in [register, post, say, log_in] {
         let first = reply(&rig.send(request.clone()).await);

@@ -46,9 +46,9 @@ impl Inputs {
             "ben": ben.id,
             "conversation": group.rsplit('/').next(),
             "folder": rig.data.join("backups"),
-            "list": ann.does("POST /v1/me/lists", json!({ "name": "Tea" })).await["list"],
-            "poll": ann.does("POST /v1/polls", open).await["poll"],
-            "post": ann.does("POST /v1/posts", json!({ "body": "Hello" })).await["post"],
+            "list": ann.does("POST /v2/me/lists", json!({ "name": "Tea" })).await["list"],
+            "poll": ann.does("POST /v2/polls", open).await["poll"],
+            "post": ann.does("POST /v2/posts", json!({ "body": "Hello" })).await["post"],
             "url": rig.url(),
         });
         let mut listed = fs::read_to_string(INPUTS).expect("it is in the repository");
@@ -67,7 +67,7 @@ impl Inputs {
 
     fn writes(&self, method: &str) -> Vec<Write<'_>> {
         let paths = self.document["paths"].as_object().expect("paths").iter();
-        let paths = paths.filter(|it| !it.0.starts_with("/v1/test/"));
+        let paths = paths.filter(|it| !it.0.starts_with("/v2/test/"));
         let writes = paths.filter_map(|(path, methods)| {
             let operation = methods.get(method)?;
             let name = operation["operationId"].as_str().expect("a name");
@@ -158,7 +158,7 @@ async fn every_route_that_writes_replays_its_first_reply() {
                 continue;
             }
             let token = if write.operation["security"].to_string().contains("operator")
-                || write.path.starts_with("/v1/stores")
+                || write.path.starts_with("/v2/stores")
             {
                 rig.operator.clone()
             } else if inputs.lists("end_their_token", name) {

@@ -8,7 +8,7 @@ use super::reports::{
 };
 use crate::files::{fetch, processed};
 
-const REPORTS: &str = "POST /v1/reports";
+const REPORTS: &str = "POST /v2/reports";
 
 #[tokio::test]
 async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
@@ -17,7 +17,7 @@ async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
     let body =
         json!({ "body": "Rude.", "custom": { "a": 1 }, "attachments": [{ "files": [file] }] });
     let (post, _) = publish(&rig, &ann, body).await;
-    let profile = "PATCH /v1/me/profile";
+    let profile = "PATCH /v2/me/profile";
     done(
         &rig,
         &ann.token,
@@ -36,9 +36,9 @@ async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
 
     done(&rig, &ann.token, profile, &json!({ "about": "Kind.", "avatar": null })).await;
     done(&rig, &mia.token, REPORTS, &report(&account)).await;
-    let delete = format!("DELETE /v1/me/posts/{}", post["post"]["post"].as_str().unwrap());
+    let delete = format!("DELETE /v2/posts/{}", post["post"]["post"].as_str().unwrap());
     done(&rig, &ann.token, &delete, NONE).await;
-    done(&rig, &ann.token, &format!("DELETE /v1/me/files/{file}"), NONE).await;
+    done(&rig, &ann.token, &format!("DELETE /v2/me/files/{file}"), NONE).await;
     let bearer = format!("Authorization: Bearer {}", ann.token);
     for status in [204, 404] {
         let line = format!("DELETE /files/tus/{note}");
@@ -51,7 +51,7 @@ async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
         ("/evidence/1/content/texts/0", json!([null, "Kind.", null])),
     ];
     for (field, expected) in kept {
-        lists(&rig, "/v1/moderation/cases?", ["cases", field], &expected).await;
+        lists(&rig, "/v2/moderation/cases?", field, &expected).await;
     }
     let original = format!("/media/{}/{note}/original", ann.id);
     for (user, status) in [(&ann, 404), (&ben, 404), (&mia, 200), (&ben, 404)] {
@@ -69,9 +69,9 @@ async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
 /// Sends a file in a direct message.
 async fn share(rig: &rig::Rig, owner: &rig::User, reader: &rig::User, file: &str) {
     let chat =
-        done(rig, &owner.token, &format!("PUT /v1/me/conversations/{}", reader.id), NONE).await;
+        done(rig, &owner.token, &format!("PUT /v2/me/conversations/{}", reader.id), NONE).await;
     let write = format!(
-        "POST /v1/conversations/{}/messages",
+        "POST /v2/conversations/{}/messages",
         chat["conversation"].as_str().expect("an id")
     );
     done(rig, &owner.token, &write, &json!({ "client_id": "a", "body": "", "files": [file] }))
@@ -87,13 +87,13 @@ async fn reported_bytes_outlast_the_account_until_it_is_erased() {
     share(&rig, &ann, &ben, note).await;
     let subject = json!({ "file": { "owner": ann.id, "file": note } });
     done(&rig, &ben.token, REPORTS, &report(&subject)).await;
-    done(&rig, &ann.token, "POST /v1/me/deletion", &json!({ "password": "correct horse" })).await;
-    lists(&rig, "/v1/moderation/cases?", ["cases", "/content"], &json!([null])).await;
+    done(&rig, &ann.token, "POST /v2/me/deletion", &json!({ "password": "correct horse" })).await;
+    lists(&rig, "/v2/moderation/cases?", "/content", &json!([null])).await;
 
     let original = format!("/media/{}/{note}/original", ann.id);
     becomes(&rig, &ben, &original, 404).await;
     becomes(&rig, &mia, &original, 200).await;
-    done(&rig, &rig.operator, "DELETE /v1/operator/accounts/ann", NONE).await;
+    done(&rig, &rig.operator, "DELETE /v2/operator/accounts/ann", NONE).await;
     becomes(&rig, &mia, &original, 404).await;
 }
 
@@ -101,8 +101,8 @@ async fn reported_bytes_outlast_the_account_until_it_is_erased() {
 async fn an_accepted_report_has_evidence_whatever_happens_at_once() {
     let (rig, [ann, ben, mia]) = site().await;
     let (post, _) = publish(&rig, &ann, json!({ "body": "Rude." })).await;
-    let own = format!("/v1/me/posts/{}", post["post"]["post"].as_str().unwrap());
-    let (edit, delete) = (format!("PUT {own}"), format!("DELETE {own}"));
+    let own = format!("/v2/posts/{}", post["post"]["post"].as_str().unwrap());
+    let (edit, delete) = (format!("PATCH {own}"), format!("DELETE {own}"));
     let bodies = [
         report(&post),
         json!({ "body": "Kind." }),
@@ -115,7 +115,7 @@ async fn an_accepted_report_has_evidence_whatever_happens_at_once() {
         done(&rig, &mia.token, ACTIONS, &bodies[2]),
     );
     let queue = done(&rig, &mia.token, CASES, NONE).await;
-    let text = queue.pointer("/cases/0/evidence/0/content/texts/0").and_then(Value::as_str);
+    let text = queue.pointer("/items/0/evidence/0/content/texts/0").and_then(Value::as_str);
     let outcome = (reported.status, text);
     assert!(matches!(outcome, (204, Some("Rude." | "Kind.")) | (404, None)), "{outcome:?}");
 }
@@ -135,13 +135,13 @@ async fn moderators_see_what_a_suspended_account_had_published() {
     publish(&rig, &ann, json!({ "body": "latest" })).await;
     done(&rig, &mia.token, ACTIONS, &action("suspend", &json!({ "account": ann.id }))).await;
 
-    let path = format!("/v1/moderation/accounts/{}", ann.id);
+    let path = format!("/v2/moderation/accounts/{}", ann.id);
     let found = done(&rig, &mia.token, &format!("GET {path}"), NONE).await;
     assert_eq!(found["account"]["standing"], "suspended");
     assert_eq!(found["content"]["texts"], json!([]));
     assert_eq!(found["content"]["other_texts"], json!(["@ann"]));
     let texts = json!(["latest", "public"]);
-    lists(&rig, &format!("{path}/posts?"), ["items", "/content/texts/0"], &texts).await;
+    lists(&rig, &format!("{path}/posts?"), "/content/texts/0", &texts).await;
     for (user, index, status) in [(&ben, 0, 404), (&mia, 0, 200), (&mia, 1, 404)] {
         becomes(&rig, user, &addresses[index], status).await;
     }
@@ -156,9 +156,9 @@ async fn a_moderator_reads_no_notes_on_their_own_subjects() {
         let dismissal = json!({ "action": "dismiss", "subject": subject, "note": "From Ben." });
         done(&rig, &rig.operator, ACTIONS, &dismissal).await;
         for (token, note) in [(&mia.token, shown), (&rig.operator, "From Ben.")] {
-            let log = done(&rig, token, "GET /v1/moderation/log", NONE).await;
-            assert_eq!(log["entries"][0]["user"], json!(owner.id));
-            assert_eq!(log["entries"][0]["note"], note);
+            let log = done(&rig, token, "GET /v2/moderation/log", NONE).await;
+            assert_eq!(log["items"][0]["user"], json!(owner.id));
+            assert_eq!(log["items"][0]["note"], note);
         }
     }
 }
@@ -167,12 +167,12 @@ async fn a_moderator_reads_no_notes_on_their_own_subjects() {
 async fn the_name_of_a_conversation_is_reported_and_reset() {
     let (rig, [ann, ben, mia]) = site().await;
     let new = json!({ "name": "Rude", "custom": { "a": 1 }, "invited": [ben.id] });
-    let group = send(&rig, &ann.token, "POST /v1/conversations", &new).await.field("conversation");
-    let (subject, path) = (json!({ "conversation": group }), format!("/v1/conversations/{group}"));
+    let group = send(&rig, &ann.token, "POST /v2/conversations", &new).await.field("conversation");
+    let (subject, path) = (json!({ "conversation": group }), format!("/v2/conversations/{group}"));
     assert_eq!(refused(&rig, &mia.token, REPORTS, &report(&subject)).await, "404 subject_unknown");
     done(&rig, &ben.token, REPORTS, &report(&subject)).await;
     done(&rig, &ann.token, &format!("PATCH {path}"), &json!({ "name": "A", "topic": "B" })).await;
-    let case = done(&rig, &mia.token, CASES, NONE).await["cases"][0].take();
+    let case = done(&rig, &mia.token, CASES, NONE).await["items"][0].take();
     let kept = json!({ "owner": ann.id, "texts": ["Rude"], "custom": { "a": 1 }, "files": [], "is_taken_down": false });
     assert_eq!(case["evidence"][0]["content"], kept);
     assert_eq!(case["content"]["texts"], json!(["A", "B"]));
@@ -184,7 +184,7 @@ async fn the_name_of_a_conversation_is_reported_and_reset() {
     assert_eq!((&reset["name"], &reset["topic"], &reset["custom"]), (&json!("…"), NONE, NONE));
     let restored = refused(&rig, &mia.token, ACTIONS, &action("restore", &subject)).await;
     assert_eq!(restored, "422 moderation_irreversible");
-    lists(&rig, "/v1/moderation/log?", ["entries", "/user"], &json!([ann.id, mia.id])).await;
+    lists(&rig, "/v2/moderation/log?", "/user", &json!([ann.id, mia.id])).await;
 }
 
 #[tokio::test]
@@ -192,17 +192,17 @@ async fn bars_of_tags_are_listed_and_logged_once() {
     let (rig, [ann, _, mia]) = site().await;
     publish(&rig, &ann, json!({ "body": "#spam" })).await;
     for tag in ["Spam", "spam", "ads"] {
-        done(&rig, &mia.token, &format!("PUT /v1/moderation/tags/{tag}"), &json!({})).await;
+        done(&rig, &mia.token, &format!("PUT /v2/moderation/tags/{tag}"), &json!({})).await;
     }
-    let (tagged, field) = ("/v2/tags/spam/posts?", ["items", "/body"]);
-    lists(&rig, "/v1/moderation/tags?", ["items", "/tag"], &json!(["ads", "spam"])).await;
+    let (tagged, field) = ("/v2/tags/spam/posts?", "/body");
+    lists(&rig, "/v2/moderation/tags?", "/tag", &json!(["ads", "spam"])).await;
     lists(&rig, tagged, field, &json!([])).await;
     for _ in 0..2 {
-        done(&rig, &mia.token, "DELETE /v1/moderation/tags/spam", NONE).await;
+        done(&rig, &mia.token, "DELETE /v2/moderation/tags/spam", NONE).await;
     }
     lists(&rig, tagged, field, &json!(["#spam"])).await;
     let log = json!([
         { "tag_unbarred": "spam" }, { "tag_barred": "ads" }, { "tag_barred": "spam" }, "role_granted"
     ]);
-    lists(&rig, "/v1/moderation/log?", ["entries", "/change"], &log).await;
+    lists(&rig, "/v2/moderation/log?", "/change", &log).await;
 }

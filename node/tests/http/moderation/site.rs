@@ -15,7 +15,7 @@ async fn site_is_described_without_an_account() {
         .with("site", "name", "까치")
         .with("site", "rules", vec!["Be kind.", "No spam."])
         .with("site", "contact", "admin@example.org");
-    let answer = Rig::start(&config).await.send(ask("GET /v1/site")).await;
+    let answer = Rig::start(&config).await.send(ask("GET /v2/site")).await;
     let expected = json!({
         "name": "까치",
         "rules": ["Be kind.", "No spam."],

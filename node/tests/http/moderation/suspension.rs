@@ -21,7 +21,7 @@ async fn a_large_account_is_hidden_within_two_seconds() {
         let answer = rig.send(ask(line).token(token).json(body.to_string())).await;
         assert!(answer.status < 300, "{line}: {answer:?}");
     };
-    send(&ann.token, "POST /v1/posts", json!({ "body": "#watches" })).await;
+    send(&ann.token, "POST /v2/posts", json!({ "body": "#watches" })).await;
     let author = AuthorId(ben.id.parse().unwrap());
     let spam = Publish { body: "cheap #watches".to_owned() };
     // The shard refuses posts while the messages of earlier ones fill its queues.
@@ -33,19 +33,19 @@ async fn a_large_account_is_hidden_within_two_seconds() {
         let batch = join_all((0..BATCH_POSTS).map(|_| until("a post is taken", &publish))).await;
         assert!(batch.into_iter().all(|it| it.unwrap().is_ok()));
     }
-    send(&ann.token, &format!("PUT /v1/me/following/{}", ben.id), json!({})).await;
-    send(&ben.token, &format!("PUT /v1/me/following/{}", ann.id), json!({})).await;
-    send(&ben.token, "POST /v1/posts", json!({ "body": "cheap #watches, @ann" })).await;
+    send(&ann.token, &format!("PUT /v2/me/following/{}", ben.id), json!({})).await;
+    send(&ben.token, &format!("PUT /v2/me/following/{}", ann.id), json!({})).await;
+    send(&ben.token, "POST /v2/posts", json!({ "body": "cheap #watches, @ann" })).await;
 
     // Each path with what it shows of the account.
     let views = [
-        ("/v1/me/feed".to_owned(), "cheap #"),
-        ("/v1/me/notifications".to_owned(), r#""mention""#),
-        ("/v1/search?q=watches&sort=newest".to_owned(), "cheap #"),
-        ("/v1/tags/watches/posts".to_owned(), "cheap #"),
-        ("/v1/trends/tags".to_owned(), "watches"),
-        (format!("/v1/posts?author={}", ben.id), "cheap #"),
-        (format!("/v1/users/{}/counts", ann.id), r#""followers":1"#),
+        ("/v2/me/feed".to_owned(), "cheap #"),
+        ("/v2/me/notifications".to_owned(), r#""mention""#),
+        ("/v2/search?q=watches&sort=newest".to_owned(), "cheap #"),
+        ("/v2/tags/watches/posts".to_owned(), "cheap #"),
+        ("/v2/trends/tags".to_owned(), "watches"),
+        (format!("/v2/posts?author={}", ben.id), "cheap #"),
+        (format!("/v2/users/{}/counts", ann.id), r#""followers":1"#),
     ];
     let all_show = async |expected: bool| {
         let reads =
@@ -59,7 +59,7 @@ async fn a_large_account_is_hidden_within_two_seconds() {
     };
     let act = async |action: &str| {
         let body = json!({ "action": action, "subject": { "account": ben.id } });
-        send(&rig.operator, "POST /v1/moderation/actions", body).await;
+        send(&rig.operator, "POST /v2/moderation/actions", body).await;
     };
     // An unoptimised build takes minutes to index all posts.
     let timeout = Duration::from_mins(by_day_or_night(1, 10));

@@ -48,7 +48,7 @@ impl Tus {
     async fn content(&self, upload: &str) -> String {
         let file = upload.rsplit('/').next().expect("it ends with the id");
         let state =
-            async || self.send(&format!("GET /v1/me/files/{file}"), &[], "").await.field("state");
+            async || self.send(&format!("GET /v2/me/files/{file}"), &[], "").await.field("state");
         until("the upload is a file", async || matching(state().await, |it| it == "ready")).await;
         let line = format!("GET /media/{}/{file}/original", self.user.id);
         let token = format!("Authorization: Bearer {}", self.user.token);
@@ -85,7 +85,7 @@ async fn a_repeated_creation_makes_one_file_which_termination_deletes() {
     assert_eq!(tus.content(&upload).await, "once");
     assert_eq!(tus.send(&format!("DELETE {upload}"), &[], "").await.status, 204);
     assert_eq!(tus.head(&upload).await.status, 404);
-    assert_eq!(tus.send("GET /v1/me/files", &[], "").await.json()["files"], serde_json::json!([]));
+    assert_eq!(tus.send("GET /v2/me/files", &[], "").await.json()["items"], serde_json::json!([]));
 }
 
 #[tokio::test]
@@ -202,7 +202,7 @@ async fn an_interrupted_concatenation_is_completed_unless_a_part_is_missing() {
         let from = one.rsplit('/').next().unwrap().parse().unwrap();
         calls::call(client, &owner, &JoinUpload { upload, from }).await.unwrap().unwrap();
 
-        let joined = format!("/files/tus/{upload}");
+        let joined = format!("/items/tus/{upload}");
         if is_missing {
             assert_eq!(tus.send(&format!("DELETE {two}"), &[], "").await.status, 204);
             assert_eq!(

@@ -150,7 +150,7 @@ async fn sockets_and_streams_end_with_their_credentials() {
     key.revoke(&rig).await;
     let id = plain.json()["key"]["id"].as_str().unwrap().to_owned();
     manage(&rig, "DELETE", &format!("api-keys/{id}"), Value::Null).await;
-    assert_eq!(rig.send(ask("DELETE /v1/me/session").token(&ann)).await.status, 204);
+    assert_eq!(rig.send(ask("DELETE /v2/me/session").token(&ann)).await.status, 204);
     for (mut stream, request) in open {
         assert!(timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await.is_ok(), "{request}");
     }

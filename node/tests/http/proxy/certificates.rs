@@ -36,7 +36,7 @@ const ORDER_TIMEOUT: Duration = Duration::from_mins(2);
 
 async fn list(rig: &Rig) -> Vec<Value> {
     let list = manage(rig, "GET", "certificates", Value::Null).await.json();
-    list["certificates"].as_array().expect("it is a list").clone()
+    list["items"].as_array().expect("it is a list").clone()
 }
 
 /// Waits until this many hosts have no order under way.
@@ -135,7 +135,7 @@ async fn setup_leaves_a_site_with_its_certificate() {
     pebble.stop().await;
     let _node = command("node").spawn().unwrap();
     let retry = ["--retry", "120", "--retry-delay", "1", "--retry-all-errors", "--fail"];
-    let site = ["--cacert", &root, "--connect-to", &to, "https://a.example/v1/site"];
+    let site = ["--cacert", &root, "--connect-to", &to, "https://a.example/v2/site"];
     assert!(curl(&[&retry[..], &site].concat()).await.contains("closed"));
 }
 
@@ -157,7 +157,7 @@ async fn routes_order_their_certificates_through_the_plain_port() {
     for host in ["a.example", "b.example"] {
         assert_serves(&rig, &pebble.root(), host).await;
     }
-    for target in ["a.example/cart?x=1", "api.example/v1/site"] {
+    for target in ["a.example/cart?x=1", "api.example/v2/site"] {
         let response = get_plain(plain, &format!("http://{target}")).await;
         assert!(response.starts_with("HTTP/1.1 308"), "{response}");
         assert!(response.contains(&format!("location: https://{target}\r\n")), "{response}");
@@ -254,7 +254,7 @@ async fn no_order_is_repeated_before_the_retry_after_of_the_authority() {
     assert_eq!(view["error"], "the authority answers 503 Service Unavailable");
     let pause = renews_at(&view).unwrap().since(rig.client.now());
     assert!((35_800..=36_000).contains(&pause.as_secs()), "{pause:?}");
-    let again = rig::ask("PUT /v1/operator/certificates/a.example").token(&rig.operator);
+    let again = rig::ask("PUT /v2/operator/certificates/a.example").token(&rig.operator);
     assert_eq!(rig.send(again.json("{}")).await.json()["code"], "certificate_rate_limited");
 }
 

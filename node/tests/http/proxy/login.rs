@@ -36,7 +36,7 @@ pub(super) async fn post(
     body: Value,
 ) -> Answer {
     let request =
-        ask(&format!("POST /v1/{path}")).header(format!("Cookie: roost_identity={ticket}"));
+        ask(&format!("POST /v2/{path}")).header(format!("Cookie: roost_identity={ticket}"));
     rig.send(token.into_iter().fold(request, rig::Ask::token).json(body.to_string())).await
 }
 
@@ -65,10 +65,10 @@ async fn a_linked_identity_logs_in_once_for_each_visit_of_its_provider() {
     assert_eq!(link(&ticket, &bob.token, PASSWORD).await.code(), "identity_taken");
     assert_eq!(log_in(&format!("{ticket}0")).await.code(), "identity_ticket_invalid");
     let session = log_in(&ticket).await.field("token");
-    assert_eq!(rig.send(ask("GET /v1/me").token(&session)).await.field("handle"), "ann");
+    assert_eq!(rig.send(ask("GET /v2/me").token(&session)).await.field("handle"), "ann");
     assert_eq!(log_in(&ticket).await.code(), "identity_ticket_invalid");
 
-    let deletion = ask("POST /v1/me/deletion").token(&session);
+    let deletion = ask("POST /v2/me/deletion").token(&session);
     assert_eq!(
         rig.send(deletion.json(json!({ "password": PASSWORD }).to_string())).await.status,
         204

@@ -39,9 +39,9 @@ impl Script {
     }
 }
 
-/// A request below `/v1/operator/` that succeeds.
+/// A request below `/v2/operator/` that succeeds.
 pub(super) async fn manage(rig: &Rig, method: &str, path: &str, body: Value) -> Answer {
-    let request = ask(&format!("{method} /v1/operator/{path}")).token(&rig.operator);
+    let request = ask(&format!("{method} /v2/operator/{path}")).token(&rig.operator);
     let answer =
         rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await;
     assert!(answer.status < 300, "{answer:?}");

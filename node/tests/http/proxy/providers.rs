@@ -68,13 +68,13 @@ impl Site {
     }
 
     async fn unlink_first(&self, token: &str) -> Answer {
-        let list = self.rig.send(ask("GET /v1/me/identities").token(token)).await.json();
-        let identity = list["identities"][0]["identity"].as_str().expect("one is linked");
-        self.rig.send(ask(&format!("DELETE /v1/me/identities/{identity}")).token(token)).await
+        let list = self.rig.send(ask("GET /v2/me/identities").token(token)).await.json();
+        let identity = list["items"][0]["identity"].as_str().expect("one is linked");
+        self.rig.send(ask(&format!("DELETE /v2/me/identities/{identity}")).token(token)).await
     }
 
     async fn has_password(&self, token: &str) -> bool {
-        self.rig.send(ask("GET /v1/me/password").token(token)).await.json()["has_password"] == true
+        self.rig.send(ask("GET /v2/me/password").token(token)).await.json()["has_password"] == true
     }
 }
 
@@ -133,7 +133,7 @@ async fn an_account_without_a_password_confirms_at_its_provider_and_keeps_a_way_
     assert_eq!(site.unlink_first(&token).await.code(), "identity_last");
 
     let body = json!({ "old": password, "new": "correct horse", "keep_access_keys": true });
-    let change = ask("PUT /v1/me/password").token(&token).json(body.to_string());
+    let change = ask("PUT /v2/me/password").token(&token).json(body.to_string());
     let token = site.rig.send(change).await.field("token");
     assert!(site.has_password(&token).await);
     assert_eq!(site.post("okta", path, Some(&token), json!({})).await.code(), "password_exists");
@@ -210,7 +210,7 @@ async fn a_repeated_registration_with_another_identity_gets_no_session() {
     let Some(mut site) = Site::start("open").await else { return };
     for (name, is_admitted) in [("okta", true), ("kakao", false)] {
         let cookie = format!("Cookie: roost_identity={}", site.visit(name, json!({})).await);
-        let request = ask("POST /v1/accounts")
+        let request = ask("POST /v2/accounts")
             .header(cookie)
             .header("Idempotency-Key: 0f8c2a6e-5b1d-4e79-a3c4-7d9b6e1f2a58");
         let answer = site.rig.send(request.json(json!({ "handle": "ann" }).to_string())).await;

@@ -98,7 +98,7 @@ pub(super) fn raw_server(head: &'static str) -> SocketAddr {
 
 /// An operator's request about the upstream `shop`, with the rest of its path.
 pub(super) async fn operate(rig: &Rig, method: &str, rest: &str, body: &Value) -> Answer {
-    let request = ask(&format!("{method} /v1/operator/upstreams/shop{rest}")).token(&rig.operator);
+    let request = ask(&format!("{method} /v2/operator/upstreams/shop{rest}")).token(&rig.operator);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
 

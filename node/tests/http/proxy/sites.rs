@@ -34,7 +34,7 @@ async fn a_wildcard_takes_one_label_and_caches_each_host_apart() {
     }
     assert_eq!(get(&rig, "own.shop.example", "/a").await.field("uri"), "/own/a");
     for host in ["shop.example", ".shop.example", "a.b.shop.example", "a/b.shop.example"] {
-        assert_eq!(get(&rig, host, "/v1/none").await.code(), "not_found", "{host}");
+        assert_eq!(get(&rig, host, "/v2/none").await.code(), "not_found", "{host}");
     }
 }
 

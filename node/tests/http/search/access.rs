@@ -19,13 +19,13 @@ async fn counts(user: &Person<'_>, total: u64, kinds: Value) {
 pub(super) async fn only_what_may_be_seen_is_counted(rig: &Rig) {
     let ([ann, ben, cho], mia) = (three(rig).await, Person::new(rig, "mia").await);
     mia.publishes(json!("tea first")).await;
-    ben.does(&format!("PUT /v1/me/following/{}", ann.id), json!({})).await;
+    ben.does(&format!("PUT /v2/me/following/{}", ann.id), json!({})).await;
     let public = ann.publishes(json!("tea for all #rare")).await;
     ann.publishes(json!({ "body": "tea for followers #secret", "visibility": "followers" })).await;
     ann.publishes(json!({ "body": "tea for @cho", "visibility": "mentioned" })).await;
     rig.send(ask("POST /files/upload?name=tea.txt").token(&ann.token).bytes("tea")).await;
     let group = json!({ "kind": "group", "name": "Two", "invited": [ben.id, cho.id] });
-    let chat = ann.starts("POST /v1/conversations", group).await;
+    let chat = ann.starts("POST /v2/conversations", group).await;
     ben.does(&format!("POST {chat}/members"), NONE).await;
     ann.says(&chat, "tea in a group").await;
 
@@ -42,23 +42,23 @@ pub(super) async fn only_what_may_be_seen_is_counted(rig: &Rig) {
     );
     cho.searches("secret", &[]).await;
 
-    cho.does(&format!("PUT /v1/me/mutes/{}", ann.id), json!({})).await;
+    cho.does(&format!("PUT /v2/me/mutes/{}", ann.id), json!({})).await;
     counts(&cho, 1, json!({ "post": 1 })).await;
-    cho.does(&format!("DELETE /v1/me/mutes/{}", ann.id), NONE).await;
-    ann.does(&format!("PUT /v1/me/blocks/{}", cho.id), json!({})).await;
+    cho.does(&format!("DELETE /v2/me/mutes/{}", ann.id), NONE).await;
+    ann.does(&format!("PUT /v2/me/blocks/{}", cho.id), json!({})).await;
     counts(&cho, 1, json!({ "post": 1 })).await;
     cho.searches("rare", &[]).await;
     cho.searches("ann &matching=all", &[]).await;
     for typed in ["%40an", "%23rar"] {
-        cho.finds(&format!("/v1/suggestions?q={typed}"), "/suggestions", json!([])).await;
+        cho.finds(&format!("/v2/suggestions?q={typed}"), "/items", json!([])).await;
     }
 
     assert!(
-        rig.send(ask("PUT /v1/operator/moderators/mia").token(&rig.operator)).await.status < 300
+        rig.send(ask("PUT /v2/operator/moderators/mia").token(&rig.operator)).await.status < 300
     );
     let acts = async |action: &str, subject: Value| {
         let body = json!({ "action": action, "subject": subject });
-        mia.does("POST /v1/moderation/actions", body).await;
+        mia.does("POST /v2/moderation/actions", body).await;
     };
     acts("suspend", json!({ "account": ann.id })).await;
     counts(&ben, 1, json!({ "post": 1 })).await;
@@ -68,12 +68,12 @@ pub(super) async fn only_what_may_be_seen_is_counted(rig: &Rig) {
     acts("take_down", json!({ "post": { "author": ann.id, "post": public } })).await;
     counts(&ben, 3, json!({ "post": 2, "message": 1 })).await;
     ben.does(&format!("DELETE {chat}/members/{}", ben.id), NONE).await;
-    ben.does(&format!("DELETE /v1/me/following/{}", ann.id), NONE).await;
+    ben.does(&format!("DELETE /v2/me/following/{}", ann.id), NONE).await;
     counts(&ben, 1, json!({ "post": 1 })).await;
 
     cho.publishes(json!("tea at last")).await;
     counts(&ben, 2, json!({ "post": 2 })).await;
-    cho.does("POST /v1/me/deletion", json!({ "password": "correct horse" })).await;
+    cho.does("POST /v2/me/deletion", json!({ "password": "correct horse" })).await;
     counts(&ben, 1, json!({ "post": 1 })).await;
     ben.searches("cho &kind=person", &[]).await;
 }

@@ -13,7 +13,7 @@ pub(super) fn encoded(text: &str) -> String {
 pub(super) fn path(search: &str) -> String {
     let (query, rest) =
         search.split_once(" &").map_or((search, String::new()), |it| (it.0, format!("&{}", it.1)));
-    format!("/v1/search?q={}{rest}", encoded(query))
+    format!("/v2/search?q={}{rest}", encoded(query))
 }
 
 /// The snippets of a page, with their matches in brackets.
@@ -29,7 +29,7 @@ pub(super) fn snippets(page: &Value) -> Vec<String> {
 impl Person<'_> {
     pub(super) async fn publishes(&self, post: Value) -> String {
         let post = if post.is_string() { json!({ "body": post }) } else { post };
-        self.does("POST /v1/me/feed", post).await["post"].as_str().expect("an id").to_owned()
+        self.does("POST /v2/posts", post).await["post"].as_str().expect("an id").to_owned()
     }
 
     /// Searches until exactly these snippets are found, in this order, and counted.

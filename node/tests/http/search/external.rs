@@ -67,7 +67,7 @@ impl OpenSearch {
         let config = quick().with("search", "engine", format!("http://{}", self.address));
         let rig = Rig::start(&config.with("search", "index", index)).await;
         let is_whole =
-            async || rig.send(ask("GET /v1/search?q=a")).await.json()["is_partial"] == false;
+            async || rig.send(ask("GET /v2/search?q=a")).await.json()["is_partial"] == false;
         until("the index is made", is_whole).await;
         rig
     }
@@ -94,7 +94,7 @@ impl OpenSearch {
             config.cluster = cluster;
             let other = Rig::start(&config.with("search", "index", index)).await;
             reports(&other, "search_index_foreign").await;
-            assert_eq!(other.send(ask("GET /v1/search?q=tea")).await.code(), "search_unavailable");
+            assert_eq!(other.send(ask("GET /v2/search?q=tea")).await.code(), "search_unavailable");
         }
         ann.searches("tea", &["[tea]"]).await;
     }
@@ -103,7 +103,7 @@ impl OpenSearch {
 /// Waits until operators are shown an error.
 async fn reports(rig: &Rig, error: &str) {
     until(error, async || {
-        rig.send(ask("GET /v1/operator/search").token(&rig.operator)).await.text().contains(error)
+        rig.send(ask("GET /v2/operator/search").token(&rig.operator)).await.text().contains(error)
     })
     .await;
 }
@@ -139,7 +139,7 @@ async fn opensearch_takes_over_and_catches_up() {
     engine.kill();
     ann.is_refused_soon(&format!("GET {}", path("tea")), "search_unavailable").await;
     ann.publishes(json!("tea meanwhile")).await;
-    ann.does(&format!("DELETE /v1/me/posts/{deleted}"), NONE).await;
+    ann.does(&format!("DELETE /v2/posts/{deleted}"), NONE).await;
     engine.start().await;
     ann.searches("tea", &["[tea] meanwhile"]).await;
 
@@ -163,7 +163,7 @@ async fn opensearch_takes_over_and_catches_up() {
     ann.searches("cake", &["[cake]"]).await;
     assert_eq!(count().await, Some(0));
     assert_eq!(
-        rig.send(ask("POST /v1/operator/search/rebuild").token(&rig.operator)).await.status,
+        rig.send(ask("POST /v2/operator/search/rebuild").token(&rig.operator)).await.status,
         200
     );
     ann.searches("tea", &["[tea] meanwhile"]).await;

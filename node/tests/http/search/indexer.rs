@@ -78,8 +78,8 @@ async fn an_older_index_is_rebuilt_while_it_serves_and_a_failing_one_is_opened_o
     ann.searches("tea", &[]).await;
 
     until("the index is opened three times", async || {
-        assert_eq!(rig.send(ask("GET /v1/search?q=boom")).await.code(), "search_unavailable");
-        assert_eq!(rig.send(ask("GET /v1/search?q=green")).await.json()["total"], 1);
+        assert_eq!(rig.send(ask("GET /v2/search?q=boom")).await.code(), "search_unavailable");
+        assert_eq!(rig.send(ask("GET /v2/search?q=green")).await.json()["total"], 1);
         engine.reopened_at.with(|it| it.len() >= 3)
     })
     .await;
@@ -102,7 +102,7 @@ async fn the_first_search_waits_until_the_index_is_open() {
         until("the query has arrived", async || view.status().queries > 0).await;
         drop(gate);
     };
-    let (found, ()) = tokio::join!(ann.get("/v1/search?q=green"), open);
+    let (found, ()) = tokio::join!(ann.get("/v2/search?q=green"), open);
     assert!(found["total"] == 1 || found["is_partial"] == true, "{found}");
 }
 
@@ -116,7 +116,7 @@ async fn only_the_first_searches_wait_for_an_index_that_stays_closed() {
 
     for waits in [true, false] {
         let begun = Instant::now();
-        ann.cannot("GET /v1/search?q=green", NONE, "search_unavailable").await;
+        ann.cannot("GET /v2/search?q=green", NONE, "search_unavailable").await;
         assert_eq!(begun.elapsed() >= Duration::from_millis(4_900), waits);
     }
 }

@@ -77,7 +77,7 @@ pub(super) async fn ranking_filters_and_synonyms_apply(rig: &Rig) {
     ann.publishes(json!("All day long we had green tea, see https://example.org")).await;
     ann.publishes(json!("Now a green jasmine tea for all of us")).await;
     let open = json!({ "question": "Agreed?", "choices": ["yes", "no"], "lasting_seconds": 600 });
-    let poll = ben.does("POST /v1/polls", open).await["poll"].take();
+    let poll = ben.does("POST /v2/polls", open).await["poll"].take();
     let post = json!({ "body": "Tea is not so green", "attachments": [{ "poll": poll }] });
     ben.publishes(post).await;
     let all = [
@@ -110,13 +110,13 @@ pub(super) async fn ranking_filters_and_synonyms_apply(rig: &Rig) {
     ben.searches("추천 -\"anime 추천\"", &["animal [추천]"]).await;
     ann.searches("from:ben -추천 &kind=post", &["Tea is not so green"]).await;
 
-    let set = |method| ask(&format!("{method} /v1/operator/synonyms/teas")).token(&rig.operator);
+    let set = |method| ask(&format!("{method} /v2/operator/synonyms/teas")).token(&rig.operator);
     assert_eq!(
         rig.send(set("PUT").json(r#"{"words": ["a", "?"]}"#)).await.code(),
         "synonyms_invalid"
     );
     let stored = rig.send(set("PUT").json(r#"{"words": ["sencha", "green tea"]}"#)).await.json();
-    let listed = rig.send(ask("GET /v1/operator/synonyms").token(&rig.operator)).await.json();
+    let listed = rig.send(ask("GET /v2/operator/synonyms").token(&rig.operator)).await.json();
     assert_eq!(listed["items"], json!([stored]));
     ben.searches("sencha", &["All day long we had [green tea], see https://example.org"]).await;
     rig.send(set("DELETE")).await;
@@ -125,9 +125,8 @@ pub(super) async fn ranking_filters_and_synonyms_apply(rig: &Rig) {
 
 pub(super) async fn all_kinds_are_found_and_follow_changes(rig: &Rig) {
     let [ann, ben, _] = three(rig).await;
-    let profile =
-        |name| json!({ "display_name": name, "about": "Drinks oolong", "is_locked": false });
-    ann.does("PUT /v1/me/profile", profile("Ann Lee")).await;
+    let profile = |name| json!({ "display_name": name, "about": "Drinks oolong" });
+    ann.does("PATCH /v2/me/profile", profile("Ann Lee")).await;
     let post = ann.publishes(json!("#oolong")).await;
     let reply_to = json!({ "author": ann.id, "post": post });
     ben.publishes(json!({ "body": "More oolong", "warning": "Tea", "reply_to": reply_to })).await;
@@ -157,9 +156,9 @@ pub(super) async fn all_kinds_are_found_and_follow_changes(rig: &Rig) {
     assert_eq!(within["items"][0]["message"]["seq"], 1);
     assert_eq!(ben.get(&path("ann")).await["items"][0]["person"]["handle"], "ann");
 
-    ann.does(&format!("PUT /v1/me/posts/{post}"), json!({ "body": "sencha" })).await;
-    ann.does("PUT /v1/me/profile", profile("Sencha Lee")).await;
-    ben.does(&format!("PUT {chat}/messages/1"), json!({ "body": "Sencha!" })).await;
+    ann.does(&format!("PATCH /v2/posts/{post}"), json!({ "body": "sencha" })).await;
+    ann.does("PATCH /v2/me/profile", profile("Sencha Lee")).await;
+    ben.does(&format!("PATCH {chat}/messages/1"), json!({ "body": "Sencha!" })).await;
     ben.searches(
         "sencha &sort=oldest",
         &["[Sencha] Lee\nann\nDrinks oolong", "[sencha]", "[Sencha]!"],
@@ -167,7 +166,7 @@ pub(super) async fn all_kinds_are_found_and_follow_changes(rig: &Rig) {
     .await;
     ben.searches("oolong &kind=post,tag,message,file", &[]).await;
 
-    ann.does(&format!("DELETE /v1/me/posts/{post}"), NONE).await;
+    ann.does(&format!("DELETE /v2/posts/{post}"), NONE).await;
     ben.does(&format!("DELETE {chat}/messages/1"), NONE).await;
     let at_once = ben.get(&path("sencha &sort=oldest")).await;
     assert_eq!(
@@ -204,7 +203,7 @@ pub(super) async fn pages_do_not_repeat(rig: &Rig, meanwhile: [Option<&str>; 3])
                 ann.cannot(
                     &format!("GET {}", path(&format!("cake {cursor}"))),
                     NONE,
-                    "search_cursor",
+                    "invalid_input",
                 )
                 .await;
             }
@@ -255,7 +254,7 @@ async fn bad_queries_are_refused_and_odd_ones_answered() {
     for (search, code) in refused {
         ann.cannot(&format!("GET {}", path(&search)), NONE, code).await;
     }
-    let terms = format!("GET /v1/search?q={}", "a+".repeat(10_000));
+    let terms = format!("GET /v2/search?q={}", "a+".repeat(10_000));
     assert!((400..500).contains(&ann.send(&terms, NONE).await.status));
     let long = [
         "(".repeat(299) + "x",
@@ -267,7 +266,7 @@ async fn bad_queries_are_refused_and_odd_ones_answered() {
     for search in long.iter().map(String::as_str).chain(["x AND OR y\0", "kind:person", "\"x"]) {
         assert_eq!(ann.get(&path(search)).await["total"], 0, "{search}");
     }
-    assert_eq!(rig.send(ask("GET /v1/search?q=a&kind=message")).await.code(), "unauthenticated");
+    assert_eq!(rig.send(ask("GET /v2/search?q=a&kind=message")).await.code(), "unauthenticated");
 }
 
 #[tokio::test]
@@ -277,11 +276,11 @@ async fn a_rebuild_reads_all_rows_and_a_frequent_query_is_cached() {
     ann.publishes(json!("Old tea")).await;
     ann.searches("tea", &["Old [tea]"]).await;
     let counted = async |name: &str| {
-        let status = rig.send(ask("GET /v1/operator/search").token(&rig.operator)).await.json();
+        let status = rig.send(ask("GET /v2/operator/search").token(&rig.operator)).await.json();
         status["nodes"][0]["index"][name].as_u64().expect("a count")
     };
     let before = counted("changes").await;
-    rig.send(ask("POST /v1/operator/search/rebuild").token(&rig.operator)).await;
+    rig.send(ask("POST /v2/operator/search/rebuild").token(&rig.operator)).await;
     // The account, the post, and a sweep of each shard.
     until("the rows are read again", async || counted("changes").await == before + 6).await;
     until("a query is cached", async || {
@@ -295,9 +294,9 @@ async fn a_rebuild_reads_all_rows_and_a_frequent_query_is_cached() {
 #[tokio::test]
 async fn search_is_refused_when_it_is_off() {
     let rig = Rig::start(&quick().with("search", "engine", "off")).await;
-    for path in ["/v1/search?q=tea", "/v1/suggestions?q=t"] {
+    for path in ["/v2/search?q=tea", "/v2/suggestions?q=t"] {
         assert_eq!(rig.send(ask(&format!("GET {path}"))).await.code(), "search_unavailable");
     }
-    let status: Value = rig.send(ask("GET /v1/operator/search").token(&rig.operator)).await.json();
+    let status: Value = rig.send(ask("GET /v2/operator/search").token(&rig.operator)).await.json();
     assert_eq!(status, json!({ "engine": "off", "nodes": [] }));
 }

@@ -9,8 +9,8 @@ use crate::chat::person::{NONE, Person, column, three};
 
 async fn suggests(user: &Person<'_>, typed: &str, expected: &[&str]) {
     until(&format!("{typed} suggests {expected:?}"), async || {
-        let found = user.get(&format!("/v1/suggestions?q={}", encoded(typed))).await;
-        matching(column(&found["suggestions"], "/text"), |it| *it == json!(expected))
+        let found = user.get(&format!("/v2/suggestions?q={}", encoded(typed))).await;
+        matching(column(&found["items"], "/text"), |it| *it == json!(expected))
     })
     .await;
 }
@@ -37,7 +37,7 @@ pub(super) async fn searches_of_many_are_suggested(rig: &Rig) {
         }
     }
     for user in &users[..6] {
-        user.finds("/v1/me/searches", "/searches/0/q", json!("안심")).await;
+        user.finds("/v2/me/searches", "/items/0/q", json!("안심")).await;
     }
     let both = ["안녕하세요", "안경"];
     for typed in ["ㅇ", "아", "안", "dks"] {
@@ -56,38 +56,34 @@ pub(super) async fn searches_of_many_are_suggested(rig: &Rig) {
     last.get(&path("안  부")).await;
     suggests(last, "안", &["안 부", both[0], both[1]]).await;
     suggests(last, "?!", &[]).await;
-    let export = last.get("/v1/me/export?cursor=searches").await;
+    let export = last.get("/v2/me/export?cursor=searches").await;
     assert_eq!(export["items"][0]["searches"][0]["q"], "안 부");
-    last.does(&format!("DELETE /v1/me/searches?q={}", encoded("안 부")), NONE).await;
+    last.does(&format!("DELETE /v2/me/searches?q={}", encoded("안 부")), NONE).await;
     // Nor does a search come back that was on its way to the history.
     last.get(&path("안 부")).await;
-    last.does("DELETE /v1/me/searches", NONE).await;
+    last.does("DELETE /v2/me/searches", NONE).await;
     ann.get(&path("later")).await;
-    ann.finds("/v1/me/searches", "/searches/0/q", json!("later")).await;
-    let block = format!("/v1/operator/blocked-suggestions/{}", encoded("안녕"));
+    ann.finds("/v2/me/searches", "/items/0/q", json!("later")).await;
+    let block = format!("/v2/operator/blocked-suggestions/{}", encoded("안녕"));
     assert!(rig.send(ask(&format!("PUT {block}")).token(&rig.operator)).await.status < 300);
     suggests(last, "안", &["안경"]).await;
     assert!(rig.send(ask(&format!("DELETE {block}")).token(&rig.operator)).await.status < 300);
     suggests(last, "안", &both).await;
 
     let (own, visitors) = (
-        last.send("GET /v1/suggestions?q=r", NONE).await,
-        rig.send(ask("GET /v1/suggestions?q=r")).await,
+        last.send("GET /v2/suggestions?q=r", NONE).await,
+        rig.send(ask("GET /v2/suggestions?q=r")).await,
     );
     assert_eq!(own.header("cache-control"), Some("private, max-age=30"));
     assert_eq!(visitors.header("cache-control"), Some("public, max-age=30"));
-    assert_eq!(visitors.json()["suggestions"][0]["kind"], "popular");
+    assert_eq!(visitors.json()["items"][0]["kind"], "popular");
 }
 
 pub(super) async fn people_and_tags_are_suggested(rig: &Rig) {
     let ([ann, ben, cho], anna) = (three(rig).await, Person::new(rig, "anna_lee").await);
-    cho.does(
-        "PUT /v1/me/profile",
-        json!({ "display_name": "김철수", "about": "anne", "is_locked": false }),
-    )
-    .await;
-    ben.does(&format!("PUT /v1/me/following/{}", ann.id), json!({})).await;
-    cho.does(&format!("PUT /v1/me/following/{}", anna.id), json!({})).await;
+    cho.does("PATCH /v2/me/profile", json!({ "display_name": "김철수", "about": "anne" })).await;
+    ben.does(&format!("PUT /v2/me/following/{}", ann.id), json!({})).await;
+    cho.does(&format!("PUT /v2/me/following/{}", anna.id), json!({})).await;
     ann.publishes(json!("#여행 #tea")).await;
     ann.publishes(json!("#teapot")).await;
     suggests(&ben, "@an", &["@ann", "@anna_lee"]).await;
@@ -105,8 +101,8 @@ pub(super) async fn people_and_tags_are_suggested(rig: &Rig) {
     suggests(&ben, "#te", &["#teapot", "#tea"]).await;
     suggests(&ben, "#tea", &["#tea", "#teapot"]).await;
 
-    let name = json!({ "display_name": "Ann Ann", "is_locked": false });
-    ben.does("PUT /v1/me/profile", name).await;
+    let name = json!({ "display_name": "Ann Ann" });
+    ben.does("PATCH /v2/me/profile", name).await;
     suggests(&cho, "@ann", &["@ann", "@anna_lee", "@ben"]).await;
     assert_eq!(cho.get(&path("ann")).await["items"][0]["person"]["handle"], "ann");
 }

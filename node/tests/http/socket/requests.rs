@@ -151,23 +151,23 @@ async fn routes_are_the_same_as_over_http() {
     let alice = rig.register("alice").await;
     let mut socket = Socket::connected(&rig, &alice.token).await;
     let post = json!({ "body": "hello", "idempotency_key": "one" });
-    let first = socket.rpc(2, "Publish", post.clone()).await;
+    let first = socket.rpc(2, "CreatePost", post.clone()).await;
     assert!(first["rpc"]["data"].is_object(), "{first}");
-    assert_eq!(socket.rpc(3, "Publish", post).await["rpc"], first["rpc"], "a repeat");
+    assert_eq!(socket.rpc(3, "CreatePost", post).await["rpc"], first["rpc"], "a repeat");
     let other = json!({ "body": "other", "idempotency_key": "one" });
-    let refused = socket.rpc(4, "Publish", other).await;
+    let refused = socket.rpc(4, "CreatePost", other).await;
     assert_eq!(refused["error"]["code"], 422, "{refused}");
-    let unknown = socket.rpc(5, "Publish", json!({ "body": "a", "colour": "red" })).await;
+    let unknown = socket.rpc(5, "CreatePost", json!({ "body": "a", "colour": "red" })).await;
     let message = unknown["error"]["message"].as_str().expect("a sentence");
     assert!(message.starts_with("unknown_field: "), "{unknown}");
     assert_eq!(socket.rpc(6, "Nothing", json!({})).await["error"]["code"], 104);
     for data in [json!("hello"), json!(["hello"]), json!(1)] {
-        assert_eq!(socket.rpc(6, "Publish", data).await["error"]["code"], 107);
+        assert_eq!(socket.rpc(6, "CreatePost", data).await["error"]["code"], 107);
     }
     let hidden = socket.rpc(7, "WriteProbe", json!({ "number": 1, "value": "a" })).await;
     assert_eq!(hidden["error"]["code"], 404, "operators only");
     let mut anybody = Socket::connected(&rig, "").await;
-    assert_eq!(anybody.rpc(2, "Publish", json!({ "body": "a" })).await["error"]["code"], 401);
+    assert_eq!(anybody.rpc(2, "CreatePost", json!({ "body": "a" })).await["error"]["code"], 401);
 }
 
 #[tokio::test]
@@ -175,13 +175,13 @@ async fn a_revoked_token_closes_its_connection() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
     let mut socket = Socket::connected(&rig, &alice.token).await;
-    assert!(socket.rpc(2, "Publish", json!({ "body": "a" })).await["rpc"].is_object());
+    assert!(socket.rpc(2, "CreatePost", json!({ "body": "a" })).await["rpc"].is_object());
     let session = alice.token["roost_".len() + 26..][..26].to_owned();
-    let out = ask(&format!("DELETE /v1/me/sessions/{session}")).token(&alice.token);
+    let out = ask(&format!("DELETE /v2/me/sessions/{session}")).token(&alice.token);
     let out = rig.send(out).await;
     assert!(out.status < 300, "{out:?}");
     tokio::time::sleep(TOKEN_TRUSTED_MAX).await;
-    let publish = json!({ "id": 3, "rpc": { "method": "Publish", "data": { "body": "b" } } });
+    let publish = json!({ "id": 3, "rpc": { "method": "CreatePost", "data": { "body": "b" } } });
     socket.say(&publish).await;
     assert_eq!(socket.ended().await, Some(3500));
 }
@@ -205,7 +205,7 @@ async fn an_expired_session_asks_for_a_new_token() {
 #[tokio::test]
 async fn what_is_no_protocol_ends_the_connection() {
     let rig = rig().await;
-    let rpc = json!({ "id": 1, "rpc": { "method": "Publish" } }).to_string();
+    let rpc = json!({ "id": 1, "rpc": { "method": "CreatePost" } }).to_string();
     let wrong = json!({ "id": 1, "connect": { "token": "roost_nobody" } }).to_string();
     let cases = [
         (Message::text("what?"), 3501),

@@ -174,14 +174,14 @@ impl Rig {
 
     /// How often the probe of a user was counted.
     pub async fn count(&self, user: &User) -> u64 {
-        let answer = self.retry(ask("GET /v1/test/count").token(&user.token), &TIMED_OUT).await;
+        let answer = self.retry(ask("GET /v2/test/count").token(&user.token), &TIMED_OUT).await;
         answer.json().as_u64().unwrap_or_else(|| panic!("{answer:?}"))
     }
 }
 
 fn registration(handle: &str) -> Ask {
     let body = json!({ "handle": handle, "password": "correct horse" });
-    ask("POST /v1/accounts").json(body.to_string())
+    ask("POST /v2/accounts").json(body.to_string())
 }
 
 impl User {

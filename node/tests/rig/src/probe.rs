@@ -154,17 +154,17 @@ operations! {
 pub(crate) fn service() -> Service {
     Service::new("test")
         .entity::<Probe>()
-        .route(Route::command::<Count>(Method::Post, "/v1/test/count", Of::Caller))
-        .route(Route::query::<Counted>("/v1/test/count", Of::Caller))
-        .route(Route::command::<Break>(Method::Post, "/v1/test/break", Of::Caller))
-        .route(Route::operation::<CountTwice>(Method::Post, "/v1/test/count-twice"))
-        .route(Route::operation::<Echo>(Method::Get, "/v1/test/echo/{number}").anyone())
-        .route(Route::operation::<Echo>(Method::Put, "/v1/test/echo/{number}").anyone())
-        .route(Route::operation::<Crash>(Method::Post, "/v1/test/crash").anyone())
-        .route(Route::operation::<Spin>(Method::Post, "/v1/test/spin").anyone())
-        .route(Route::operation::<Sleep>(Method::Post, "/v1/test/sleep"))
-        .route(Route::operation::<Secrets>(Method::Post, "/v1/test/secrets").anyone())
+        .route(Route::command::<Count>(Method::Post, "/v2/test/count", Of::Caller))
+        .route(Route::query::<Counted>("/v2/test/count", Of::Caller))
+        .route(Route::command::<Break>(Method::Post, "/v2/test/break", Of::Caller))
+        .route(Route::operation::<CountTwice>(Method::Post, "/v2/test/count-twice"))
+        .route(Route::operation::<Echo>(Method::Get, "/v2/test/echo/{number}").anyone())
+        .route(Route::operation::<Echo>(Method::Put, "/v2/test/echo/{number}").anyone())
+        .route(Route::operation::<Crash>(Method::Post, "/v2/test/crash").anyone())
+        .route(Route::operation::<Spin>(Method::Post, "/v2/test/spin").anyone())
+        .route(Route::operation::<Sleep>(Method::Post, "/v2/test/sleep"))
+        .route(Route::operation::<Secrets>(Method::Post, "/v2/test/secrets").anyone())
         .route(
-            Route::query::<Counted>("/v1/test/operators/{account}", Of::Path("account")).operator(),
+            Route::query::<Counted>("/v2/test/operators/{account}", Of::Path("account")).operator(),
         )
 }

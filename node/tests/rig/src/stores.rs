@@ -36,7 +36,7 @@ impl Site {
     pub async fn configured(config: Config) -> Self {
         let rig = Rig::start(&config.with("stores", "listen", "127.0.0.1:0")).await;
         let mut site = Self { rig, address: String::new() };
-        let ports = site.operate("GET /v1/operator/store-ports", &Value::Null).await.json();
+        let ports = site.operate("GET /v2/operator/store-ports", &Value::Null).await.json();
         site.address = ports["ports"][0]["address"].as_str().expect("it is on").into();
         site
     }
@@ -57,14 +57,14 @@ impl Site {
     /// Creates a store, and yields the secret of an access key.
     pub async fn create(&self, name: &str, mut fields: Value) -> String {
         fields["store"] = name.into();
-        let created = self.operate("POST /v1/stores", &fields).await;
+        let created = self.operate("POST /v2/stores", &fields).await;
         assert_eq!(created.status, 201, "{created:?}");
         self.key(name, false).await.1
     }
 
     /// The id and the secret of a new access key.
     pub async fn key(&self, store: &str, is_read_only: bool) -> (String, String) {
-        let line = format!("POST /v1/stores/{store}/access-keys");
+        let line = format!("POST /v2/stores/{store}/access-keys");
         let key = self.operate(&line, &json!({ "is_read_only": is_read_only })).await;
         (key.field("id"), key.field("secret"))
     }
@@ -89,7 +89,7 @@ impl Site {
     /// Waits until a figure of that store is as wanted.
     pub async fn await_usage(&self, name: &str, is_wanted: impl Fn(u64) -> bool) {
         until(&format!("{name} is as wanted"), async || {
-            let store = self.operate("GET /v1/stores/a", &Value::Null).await.json();
+            let store = self.operate("GET /v2/stores/a", &Value::Null).await.json();
             matching(store["usage"][name].as_u64(), |it| it.is_some_and(&is_wanted))
         })
         .await;

@@ -53,7 +53,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   };
   const common = { default_variant: 'usual', variants: Object.keys(variants).map((name) => ({ name, value: name })) };
   for (const [key, { state, targeting }] of Object.entries(flags)) {
-    await send('PUT', `/v1/operator/flags/${key}`, { ...common, targeting, is_disabled: state === 'DISABLED' });
+    await send('PUT', `/v2/operator/flags/${key}`, { ...common, targeting, is_disabled: state === 'DISABLED' });
   }
   const differences = [];
   for (const context of contexts) {

@@ -70,7 +70,7 @@ async fn relay(
 
 async fn finds_teas(person: &Person<'_>, count: u64) {
     until("all posts are found", async || {
-        let page = person.send("GET /v1/search?q=tea", NONE).await.json();
+        let page = person.send("GET /v2/search?q=tea", NONE).await.json();
         page["is_partial"] == false && page["total"] == count
     })
     .await;
@@ -80,7 +80,7 @@ async fn finds_teas(person: &Person<'_>, count: u64) {
 async fn leaves_out_a_large_page(rig: &Rig) {
     let site = Site::start(70, |mut visit| visit.html(&"tea 1234567890 ".repeat(20_000)));
     let crawl = json!({ "seeds": [site.url], "pause_ms": 0, "is_searchable": true });
-    let start = ask("POST /v1/operator/crawls").token(&rig.operator).json(crawl.to_string());
+    let start = ask("POST /v2/operator/crawls").token(&rig.operator).json(crawl.to_string());
     assert_eq!(rig.send(start).await.status, 201);
     until("the page is counted as refused", async || {
         let metrics = rig.send(ask("GET /metrics").token(&rig.operator)).await;
