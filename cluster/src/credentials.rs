@@ -48,6 +48,7 @@ pub struct ListLockedCredentials {
 #[derive(Default)]
 pub struct LockedCredentials {
     /// A page may be empty although more follow.
+    #[serde(rename = "items")]
     pub credentials: Vec<LockedCredential>,
     /// Shards from the cursor on that are not yet sealed under the current key. Their credentials are not listed.
     pub pending_shards: Vec<u32>,

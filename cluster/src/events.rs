@@ -76,6 +76,7 @@ pub struct Published {
 #[data]
 pub struct ReadEvents {
     /// Begins behind this offset, with the oldest event when not given.
+    #[serde(rename = "cursor")]
     pub after: Option<Offset>,
 }
 
@@ -91,10 +92,11 @@ impl Query for ReadEvents {
 pub struct EventPage {
     /// In order, at most [`EVENTS_PAGE`]. If the first one does not follow the offset asked for, those between are no
     /// longer kept, or a restore has undone them: the consumer has to rebuild.
+    #[serde(rename = "items")]
     pub events: Vec<EventView>,
     /// Offset of the last event that was ever published.
     pub last: Offset,
-    /// Where to go on (`after`), when there are more.
+    /// Where to go on (`cursor`), when there are more.
     pub next: Option<Offset>,
 }
 
@@ -104,7 +106,7 @@ pub struct EventView {
     /// Its place in the log, from 1.
     pub offset: Offset,
     /// When it was published.
-    #[schemars(extend("x-v2" = "created_at"))]
+    #[serde(rename = "created_at")]
     pub at: Time,
     /// Its name, `service.event`.
     pub name: String,
@@ -182,6 +184,7 @@ impl Query for ListConsumers {
 #[data]
 pub struct ConsumerList {
     /// In the order of their names, at most [`CONSUMERS_MAX`].
+    #[serde(rename = "items")]
     pub consumers: Vec<ConsumerView>,
     /// The oldest event that is kept; behind the last one when none is.
     pub first: Offset,

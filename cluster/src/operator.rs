@@ -68,42 +68,36 @@ pub(crate) const DISCARDED: ProblemClass = ProblemClass { status: 409, code: "me
 pub fn routes() -> Vec<Route> {
     let (cluster, log) = (Permission::of("cluster"), Permission::of("events"));
     let shard = Of::Path("shard");
-    let letters = "/v1/operator/shards/{shard}/dead-letters";
-    let quarantined = "/v1/operator/shards/{shard}/quarantined";
-    let letter = "/v1/operator/shards/{shard}/dead-letters/{id}";
-    let redrive = "/v1/operator/shards/{shard}/dead-letters/{id}/redrive";
-    let entity = "/v1/operator/shards/{shard}/quarantined/{kind}/{key}";
-    let pending = "/v1/operator/shards/{shard}/entities/{kind}/{key}/pending";
-    let work = "/v1/operator/shards/{shard}/entities/{kind}/{key}/pending/{id}";
+    let letters = "/v2/operator/shards/{shard}/dead-letters";
+    let quarantined = "/v2/operator/shards/{shard}/quarantined";
+    let letter = "/v2/operator/shards/{shard}/dead-letters/{id}";
+    let redrive = "/v2/operator/shards/{shard}/dead-letters/{id}/redrive";
+    let entity = "/v2/operator/shards/{shard}/quarantined/{kind}/{key}";
+    let pending = "/v2/operator/shards/{shard}/entities/{kind}/{key}/pending";
+    let work = "/v2/operator/shards/{shard}/entities/{kind}/{key}/pending/{id}";
     let (events, consumers) =
-        ("/v1/operator/shards/{shard}/events", "/v1/operator/shards/{shard}/consumers");
-    let consumer = "/v1/operator/shards/{shard}/consumers/{consumer}";
+        ("/v2/operator/shards/{shard}/events", "/v2/operator/shards/{shard}/consumers");
+    let consumer = "/v2/operator/shards/{shard}/consumers/{consumer}";
     vec![
         // A dead letter is a message of any system.
         Route::query::<ListDeadLetters>(letters, shard)
-            .cursor("after")
             .item_cursor("id")
             .scope(Permission::ALL.auditing_access()),
         Route::command::<Discard>(Method::Delete, letter, shard).scope(cluster),
         Route::command::<Redrive>(Method::Post, redrive, shard).scope(cluster),
-        Route::operation::<ListLockedCredentials>(Method::Get, "/v1/operator/credentials")
-            .list("credentials")
+        Route::operation::<ListLockedCredentials>(Method::Get, "/v2/operator/credentials")
             .item_cursor("id")
             .scope(cluster.read_only()),
         Route::query::<ListQuarantined>(quarantined, shard).scope(cluster),
         Route::command::<Release>(Method::Delete, entity, shard).scope(cluster.essential()),
         Route::command::<QuarantineEntity>(Method::Put, entity, shard).scope(cluster.essential()),
-        Route::query::<ListPendingWork>(pending, shard)
-            .cursor("after")
-            .item_cursor("id")
-            .scope(cluster),
+        Route::query::<ListPendingWork>(pending, shard).item_cursor("id").scope(cluster),
         Route::command::<DiscardPendingWork>(Method::Delete, work, shard)
             .scope(cluster.essential()),
         Route::query::<ReadEvents>(events, shard)
-            .cursor("after")
             .item_cursor("offset")
             .scope(log.auditing_access()),
-        Route::query::<ListConsumers>(consumers, shard).list("consumers").scope(log.metrics()),
+        Route::query::<ListConsumers>(consumers, shard).scope(log.metrics()),
         Route::command::<StorePosition>(Method::Put, consumer, shard).scope(log.unaudited()),
         Route::command::<ForgetConsumer>(Method::Delete, consumer, shard).scope(log),
     ]
@@ -113,6 +107,7 @@ pub fn routes() -> Vec<Route> {
 #[data]
 pub struct ListDeadLetters {
     /// Begins behind this one, with the oldest when not given.
+    #[serde(rename = "cursor")]
     pub after: Option<Id>,
 }
 
@@ -128,8 +123,9 @@ impl Query for ListDeadLetters {
 #[derive(Default)]
 pub struct DeadLetterPage {
     /// Oldest first, at most [`DEAD_LETTERS_PAGE`].
+    #[serde(rename = "items")]
     pub letters: Vec<DeadLetterView>,
-    /// Where to go on (`after`), when there may be more.
+    /// Where to go on (`cursor`), when there may be more.
     pub next: Option<Id>,
 }
 
@@ -147,7 +143,7 @@ pub struct DeadLetterView {
     /// The command as JSON.
     pub body: String,
     /// When it was given up.
-    #[schemars(extend("x-v2" = "created_at"))]
+    #[serde(rename = "created_at")]
     pub at: Time,
     /// Stable code of the problem.
     pub code: String,
@@ -281,6 +277,7 @@ impl Query for ListQuarantined {
 #[data]
 pub struct QuarantinedPage {
     /// At most [`QUARANTINED_PAGE`]; release some to see more.
+    #[serde(rename = "items")]
     pub entities: Vec<QuarantinedView>,
 }
 
@@ -337,6 +334,7 @@ pub struct ListPendingWork {
     /// Its key.
     pub key: String,
     /// Begins behind this one, with the first when not given.
+    #[serde(rename = "cursor")]
     pub after: Option<Id>,
 }
 
@@ -351,8 +349,9 @@ impl Query for ListPendingWork {
 #[data]
 pub struct PendingPage {
     /// At most [`PENDING_PAGE`].
+    #[serde(rename = "items")]
     pub pending: Vec<PendingView>,
-    /// Where to go on (`after`), when there are more.
+    /// Where to go on (`cursor`), when there are more.
     pub next: Option<Id>,
 }
 

@@ -93,8 +93,6 @@ pub struct Route {
     pub path: &'static str,
     /// Its name in `OpenAPI` and over a socket.
     pub name: &'static str,
-    /// The method and path of the route that replaces it, if it is deprecated.
-    pub successor: Option<&'static str>,
     /// The service that it belongs to: the folder of its command, query or operation.
     pub service: &'static str,
     /// Its access rule.
@@ -113,10 +111,6 @@ pub struct Route {
     pub reply: fn(&mut SchemaGenerator) -> Schema,
     /// The format of the response.
     pub form: ReplyForm,
-    /// The field that says where a page begins, if it is not called `cursor`.
-    pub cursor: Option<&'static str>,
-    /// The field of the reply that is the list, if its schema does not tell.
-    pub list: Option<&'static str>,
     /// The field of an item that is the cursor for those behind it, if the list takes no limit of its own.
     pub item_cursor: Option<&'static str>,
     /// Headers of the request that are fields of the operation, with the names of the fields.
@@ -208,7 +202,6 @@ impl Route {
             method,
             path,
             name: type_name::<F>(),
-            successor: None,
             service: folder_name::<F>(),
             access: Access::Account,
             permission: None,
@@ -218,8 +211,6 @@ impl Route {
             fields: F::json_schema,
             reply: R::json_schema,
             form: ReplyForm::Json,
-            cursor: None,
-            list: None,
             item_cursor: None,
             headers: Vec::new(),
             ignores_body: false,
@@ -265,27 +256,6 @@ impl Route {
     #[must_use]
     pub fn named(mut self, name: &'static str) -> Self {
         self.name = name;
-        self
-    }
-
-    /// Marks it as replaced by another route, such as `GET /v1/posts/{post}`. It keeps working.
-    #[must_use]
-    pub fn deprecated(mut self, successor: &'static str) -> Self {
-        self.successor = Some(successor);
-        self
-    }
-
-    /// Takes `cursor` for a field that says where a page begins, as every list does. The field itself is taken as ever.
-    #[must_use]
-    pub fn cursor(mut self, field: &'static str) -> Self {
-        self.cursor = Some(field);
-        self
-    }
-
-    /// Has the gateway make pages of a field of the reply. That is the default for a struct whose only field is an array.
-    #[must_use]
-    pub fn list(mut self, field: &'static str) -> Self {
-        self.list = Some(field);
         self
     }
 

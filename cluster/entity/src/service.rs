@@ -22,7 +22,7 @@ pub struct Service {
     /// Where it was made, which tells one service that is added twice from two of one name.
     pub origin: &'static Location<'static>,
     /// Whether it has an entity of an application.
-    is_application: bool,
+    pub is_application: bool,
     needed_services: Vec<&'static str>,
     /// The tags and names of the kinds of its channels and subscribers.
     needed_kinds: Vec<(u16, &'static str)>,

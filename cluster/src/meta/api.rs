@@ -334,10 +334,10 @@ pub struct SetBlobStores {
 
 /// The operator's routes for this entity.
 pub fn routes() -> Vec<Route> {
-    let (path, meta) = ("/v1/operator/application", Of::Only("meta"));
+    let (path, meta) = ("/v2/operator/application", Of::Only("meta"));
     let finalize = Permission::of("cluster").essential().naming(&["release"]);
     vec![
-        Route::command::<Finalize>(Method::Put, "/v1/operator/release", meta).scope(finalize),
+        Route::command::<Finalize>(Method::Put, "/v2/operator/release", meta).scope(finalize),
         Route::command::<FinalizeApplication>(Method::Put, path, meta).scope(finalize),
         Route::query::<DescribeApplication>(path, meta)
             .scope(Permission::of("cluster").read_only()),

@@ -127,7 +127,7 @@ refusals! {
     /// Why a step of a migration is not taken.
     pub MigrateError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
-        // Unused. It keeps its place, because replies are stored.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
         Changed => 409 "migration_changed" "The shard, the group or its nodes have changed meanwhile. Look again.",
     }

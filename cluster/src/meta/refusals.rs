@@ -56,7 +56,7 @@ refusals! {
     /// Why an operator's move is refused.
     pub MoveError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
-        // Unused. It keeps its place, because replies are stored.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
         Node => 404 "node_unknown" "There is no such node; `roost status` lists them.",
         Shard => 404 "shard_unknown" "There is no such shard; `roost shards list` shows them.",
@@ -73,7 +73,7 @@ refusals! {
     /// Why no backup begins.
     pub BackupError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
-        // Unused. It keeps its place, because replies are stored.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
         Running => 409 "backup_running" "Another backup is being made. Wait until it has ended.",
     }

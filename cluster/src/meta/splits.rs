@@ -72,7 +72,7 @@ refusals! {
     /// Why a shard is not split.
     pub SplitError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
-        // Unused. It keeps its place, because replies are stored.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
         Shard => 404 "shard_unknown" "There is no such shard; `roost shards list` shows them.",
         Running => 409 "split_running" "Another shard is being split, or was a moment ago. Try again when that has ended.",
