@@ -62,7 +62,7 @@ export class Live {
     };
   };
 
-  /** Calls a route by its `operationId`, in a frame instead of a request. The reply has the form of `/v1`. */
+  /** Calls a route by its `operationId`, in a frame instead of a request. */
   async ask<Reply>(operation: string, fields: object): Promise<Reply> {
     return (await this.opened().rpc(operation, fields)).data;
   }

@@ -30,7 +30,7 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
         [&post["status"], &labels["alertname"], &labels["instance"]].map(Value::clone)
     };
     let send = |cluster: &Cluster, node: &str, line: &str, body: Option<Value>| {
-        operate(&runtime, cluster, node, &line.replacen(' ', " /v1/operator/", 1), body)
+        operate(&runtime, cluster, node, &line.replacen(' ', " /v2/operator/", 1), body)
     };
     let memory = |cluster: &Cluster, asked: &str, node: &str| {
         let history = send(cluster, asked, "GET metric-history", None);
@@ -41,7 +41,7 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
         wait_until("it has samples", || !memory(&cluster, "n2", node).is_empty());
     }
     // The built-in rules, which would wait for a minute.
-    for it in send(&cluster, "n2", "GET alert-rules", None)["rules"].as_array().unwrap() {
+    for it in send(&cluster, "n2", "GET alert-rules", None)["items"].as_array().unwrap() {
         if let Some(name @ ("NodeDown" | "QuorumLost")) = it["name"].as_str() {
             let mut rule = it["rule"].clone();
             rule["for_seconds"] = 5.into();
@@ -73,7 +73,7 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
     assert_eq!(posts.try_iter().count(), 0);
     cluster.restart(|_| {});
     wait_until("the history is back", || memory(&cluster, "n1", "n3").first() == Some(&first));
-    assert_eq!(send(&cluster, "n1", "GET alert-receivers", None)["receivers"][0]["name"], "hook");
+    assert_eq!(send(&cluster, "n1", "GET alert-receivers", None)["items"][0]["name"], "hook");
 }
 
 #[test]
@@ -82,25 +82,25 @@ fn a_drained_node_that_is_off_costs_no_majority() {
     let settings = [("MONITORING", "{interval_seconds = 1}"), ("COPIES", "1")];
     let cluster = Cluster::with("alerts-drained", 2, &settings);
     // As in the console, nobody tells the cluster that the drain is complete.
-    cluster.operate(&["drain", "n2", "--no-wait"]);
+    cluster.operate(&["nodes", "drain", "n2", "--no-wait"]);
     wait_until("the node is empty", || {
-        operate(&runtime, &cluster, "n1", "GET /v1/operator/nodes/n2", None)["is_empty"] == true
+        operate(&runtime, &cluster, "n1", "GET /v2/operator/nodes/n2", None)["is_empty"] == true
     });
     cluster.strike("n2");
     let metric = json!({ "name": "roost_majority_reachable" });
     let rule = json!({ "summary": "A.", "metric": metric, "above": 0 });
     let until_active = |rule: &str| {
         wait_until(&format!("{rule} has an alert"), || {
-            let all = operate(&runtime, &cluster, "n1", "GET /v1/operator/alerts", None);
-            all["alerts"].as_array().unwrap().iter().any(|it| it["alert"]["rule"] == rule)
+            let all = operate(&runtime, &cluster, "n1", "GET /v2/operator/alerts", None);
+            all["items"].as_array().unwrap().iter().any(|it| it["alert"]["rule"] == rule)
         });
     };
     // Without a majority, `NodeDown` would not be evaluated.
     until_active("NodeDown");
-    operate(&runtime, &cluster, "n1", "PUT /v1/operator/alert-rules/Majority", Some(rule));
+    operate(&runtime, &cluster, "n1", "PUT /v2/operator/alert-rules/Majority", Some(rule));
     until_active("Majority");
     // No other node knows of its blobs, so this needs the record that it was empty.
-    cluster.operate(&["remove", "n2"]);
+    cluster.operate(&["nodes", "remove", "n2"]);
 }
 
 #[test]
@@ -118,8 +118,8 @@ fn a_received_counter_counts_once_through_any_node_and_outlives_one() {
     };
     let until_increase = |cluster: &Cluster, value: f64| {
         wait_until(&format!("the increase is {value}"), || {
-            let all = send(cluster, "n3", "GET /v1/operator/alerts", None);
-            let mut alerts = all["alerts"].as_array().unwrap().iter().map(|it| &it["alert"]);
+            let all = send(cluster, "n3", "GET /v2/operator/alerts", None);
+            let mut alerts = all["items"].as_array().unwrap().iter().map(|it| &it["alert"]);
             alerts.any(|it| it["rule"] == "Orders" && it["value"] == json!(value))
         });
     };
@@ -129,7 +129,7 @@ fn a_received_counter_counts_once_through_any_node_and_outlives_one() {
     let until_connected = |cluster: &Cluster, node: &str| {
         wait_until("all nodes have the rule", || {
             let stored =
-                send(cluster, node, "PUT /v1/operator/alert-rules/Orders", Some(rule.clone()));
+                send(cluster, node, "PUT /v2/operator/alert-rules/Orders", Some(rule.clone()));
             stored["stored_on"][2].is_string()
         });
     };
@@ -148,7 +148,7 @@ fn a_received_counter_counts_once_through_any_node_and_outlives_one() {
     export(&cluster, "n1", 121);
     until_increase(&cluster, 21.0);
     let line =
-        "GET /v1/operator/received-metric-history?service=unknown_service&name=otel_orders_total";
+        "GET /v2/operator/received-metric-history?service=unknown_service&name=otel_orders_total";
     let chart = send(&cluster, "n1", line, None);
     let rates = chart["figures"]["per_second"].as_array().unwrap();
     let peak = rates.iter().filter_map(Value::as_f64).fold(0.0, f64::max);

@@ -27,7 +27,7 @@ impl Author {
     pub(crate) async fn register(anybody: &Client, name: usize) -> Self {
         let account = json!({ "handle": format!("author{name}"), "password": PASSWORD });
         let key = format!("account-{name}");
-        let made = anybody.send(Method::POST, "/v1/accounts", &key, &account).await;
+        let made = anybody.send(Method::POST, "/v2/accounts", &key, &account).await;
         assert_eq!(made.status, 201, "{made:?}");
         let text = |field: &str| made.body[field].as_str().unwrap_or_default().to_owned();
         Self { client: anybody.with(&text("token")), user: text("user"), name }
@@ -52,7 +52,7 @@ impl Author {
     /// Publishes the post of a number. Yields how long it took.
     pub(crate) async fn publish(&self, post: usize) -> Duration {
         let (key, body) = self.post(post);
-        let sent = self.client.send(Method::POST, "/v1/me/feed", &key, &body).await;
+        let sent = self.client.send(Method::POST, "/v2/posts", &key, &body).await;
         assert_eq!(sent.status, 201, "{sent:?}");
         sent.took
     }
@@ -60,7 +60,7 @@ impl Author {
     /// Tries once to publish the post of a number at a node that cannot take it now. Yields what it says.
     pub(crate) async fn publish_in_vain(&self, url: &str, post: usize) -> String {
         let (key, body) = self.post(post);
-        let sent = self.client.once(url, &Method::POST, "/v1/me/feed", &key, &body).await;
+        let sent = self.client.once(url, &Method::POST, "/v2/posts", &key, &body).await;
         sent.expect_err("it cannot be taken")
     }
 
@@ -71,7 +71,7 @@ impl Author {
 
     /// Asks a node for the own account, as a part of a trace. Yields what the answer names the request.
     pub(crate) async fn look(&self, url: &str, traceparent: &str) -> String {
-        let (head, me) = self.client.ask(&format!("{url}/v1/me"), traceparent).await;
+        let (head, me) = self.client.ask(&format!("{url}/v2/me"), traceparent).await;
         assert!(head.status.is_success(), "{me}");
         let id = head.headers.get("x-request-id").and_then(|it| it.to_str().ok());
         id.expect("every answer has one").to_owned()
@@ -95,15 +95,15 @@ impl Author {
 
     /// The texts of all posts, oldest first.
     pub(crate) async fn posts(&self) -> Vec<String> {
-        let (mut texts, mut before) = (Vec::new(), String::new());
+        let (mut texts, mut cursor) = (Vec::new(), String::new());
         loop {
-            let path = format!("/v1/users/{}/posts?limit=100{before}", self.user);
+            let path = format!("/v2/posts?author={}&limit=100{cursor}", self.user);
             let page = self.client.send(Method::GET, &path, "", &Value::Null).await;
             assert_eq!(page.status, 200, "{page:?}");
-            let items = page.body["posts"].as_array().expect("a page has posts");
+            let items = page.body["items"].as_array().expect("a page has posts");
             texts.extend(items.iter().map(|it| it["body"].as_str().unwrap_or_default().to_owned()));
             match page.body["next"].as_str() {
-                Some(next) => before = format!("&before={next}"),
+                Some(next) => cursor = format!("&cursor={next}"),
                 None => break,
             }
         }

@@ -73,7 +73,7 @@ fn purges_reach_all_nodes() {
         for order in [json!({ "tag": "news" }), json!({ "url": "http://localhost/a" })] {
             wait_for(&client, &cluster, true).await;
             let key = order.to_string();
-            let answered = operator.send(Method::POST, "/v1/operator/purges", &key, &order).await;
+            let answered = operator.send(Method::POST, "/v2/operator/purges", &key, &order).await;
             assert_eq!(answered.status, 204, "{answered:?}");
             // The time limit needs a machine that does nothing else.
             if is_night() {

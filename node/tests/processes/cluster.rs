@@ -49,6 +49,8 @@ impl Cluster {
             configure(command.args(["--shards", "4"]).envs(SMALL));
         });
         let mut cluster = Self { dev: dev.expect("it starts") };
+        let settings = format!("secret_file = '{}'", cluster.secret());
+        fs::write(cluster.config(), settings).expect("it is ours");
         cluster.wait_for(&[]);
         cluster
     }
@@ -76,6 +78,11 @@ impl Cluster {
         self.data("secret")
     }
 
+    /// The file with settings that gives commands its secret.
+    pub(crate) fn config(&self) -> String {
+        self.data("operator.toml")
+    }
+
     /// What there is of one name in its folder.
     pub(crate) fn data(&self, name: &str) -> String {
         self.dev.folder.join(name).display().to_string()
@@ -99,7 +106,7 @@ impl Cluster {
 
     fn operate_at(&self, node: &str, what: &[&str]) -> String {
         let mut command = Command::new(program("roost"));
-        command.args(what).args(["--to", &self.url(node), "--secret-file", &self.secret()]);
+        command.args(what).args(["--to", &self.url(node), "--config", &self.config()]);
         let output = command.output().expect("it starts");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{what:?}: {errors}");
@@ -119,9 +126,9 @@ impl Cluster {
                 && leaders.count() == 1
         };
         wait_until("every shard is served by its preferred leader", || {
-            let status: Value =
-                serde_json::from_str(&self.operate(&["shards", "--json"])).expect("it is JSON");
-            let shards = status["shards"].as_array().expect("a list").clone();
+            let status: Value = serde_json::from_str(&self.operate(&["shards", "list", "--json"]))
+                .expect("it is JSON");
+            let shards = status["items"].as_array().expect("a list").clone();
             if shards.iter().all(is_settled) { Ok(shards) } else { Err(status.to_string()) }
         })
     }

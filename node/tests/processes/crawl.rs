@@ -1,4 +1,4 @@
-//! A crawl of a real cluster, whose nodes are killed; PDF; and the exit code of `roost crawl`.
+//! A crawl of a real cluster, whose nodes are killed; PDF; and the exit code of `roost crawls start`.
 
 use std::process::Command;
 use std::time::Duration;
@@ -29,16 +29,19 @@ fn a_crawl_stays_polite_and_whole_across_kills() {
     let sites = [1, 2, 3, 4].map(|host| Site::start(host, serve));
     let seeds = sites.each_ref().map(|it| format!("{}/0", it.url));
     cluster.operate(
-        &[&["crawl", "--pause-ms", "100", "--no-wait"], &seeds.each_ref().map(|it| &**it)[..]]
-            .concat(),
+        &[
+            &["crawls", "start", "--pause-ms", "100", "--no-wait"],
+            &seeds.each_ref().map(|it| &**it)[..],
+        ]
+        .concat(),
     );
     for (node, requests) in [(LEADER, 5), ("n3", 25)] {
         wait_until("the crawl goes on", || sites[0].requests().len() > requests);
         cluster.kill(node);
     }
     let crawl = || {
-        serde_json::from_str::<Value>(&cluster.operate(&["crawl", "--json"])).unwrap()["crawls"][0]
-            .take()
+        let listed = cluster.operate(&["crawls", "list", "--json"]);
+        serde_json::from_str::<Value>(&listed).unwrap()["items"][0].take()
     };
     wait_until("the crawl is done", || crawl()["state"] == "done");
     let counts = &crawl()["counts"];
@@ -56,14 +59,25 @@ fn a_pdf_is_found_and_a_crawl_without_a_page_fails_the_command() {
     });
     let (node, pdf) = (cluster.url("n1"), format!("{}/bird", site.url));
     assert!(
-        cluster.operate(&["crawl", &pdf, "--search", "--pause-ms", "0"]).contains("done: 1 stored")
+        cluster
+            .operate(&["crawls", "start", &pdf, "--search", "--pause-ms", "0"])
+            .contains("done: 1 stored")
     );
-    let search = format!("{node}/v1/search?kind=page&q=kingfisher");
+    let search = format!("{node}/v2/search?kind=page&q=kingfisher");
     let runtime = tokio::runtime::Runtime::new().unwrap();
     wait_until("the PDF is found", || runtime.block_on(curl(&[&search])).contains(&pdf));
 
-    let crawl =
-        ["crawl", &site.url, "--pause-ms", "0", "--to", &node, "--secret-file", &cluster.secret()];
+    let crawl = [
+        "crawls",
+        "start",
+        &site.url,
+        "--pause-ms",
+        "0",
+        "--to",
+        &node,
+        "--config",
+        &cluster.config(),
+    ];
     let output = Command::new(program("roost")).args(crawl).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && errors.contains("/: status 404"), "{output:?}");

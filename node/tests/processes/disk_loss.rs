@@ -19,8 +19,8 @@ const POSTS: usize = 50;
 
 /// All shards, as operators see them.
 async fn shards(operator: &Client) -> Vec<Value> {
-    let told = operator.send(Method::GET, "/v1/operator/shards", "", &Value::Null).await;
-    told.body["shards"].as_array().expect("a list").clone()
+    let told = operator.send(Method::GET, "/v2/operator/shards", "", &Value::Null).await;
+    told.body["items"].as_array().expect("a list").clone()
 }
 
 /// The nodes that have whole copies of all shards.
@@ -49,8 +49,8 @@ async fn held_by(operator: &Client, nodes: [u64; 3]) {
 /// Waits until only these nodes are known.
 async fn known(operator: &Client, nodes: [u64; 3]) {
     until(&format!("only {nodes:?} are known"), async || {
-        let told = operator.send(Method::GET, "/v1/operator/nodes", "", &Value::Null).await;
-        let found = told.body["nodes"].as_array().expect("a list");
+        let told = operator.send(Method::GET, "/v2/operator/nodes", "", &Value::Null).await;
+        let found = told.body["items"].as_array().expect("a list");
         found.iter().filter_map(|it| it["node"].as_u64()).eq(nodes)
     })
     .await;

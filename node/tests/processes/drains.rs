@@ -56,7 +56,7 @@ async fn a_socket_of_a_drained_node_goes_on_elsewhere_from_its_position() {
     author.publish(0).await;
     let offset = next(&mut socket).await.unwrap()["push"]["pub"]["offset"].take();
 
-    cluster.operate(&["drain", "n3"]);
+    cluster.operate(&["nodes", "drain", "n3"]);
     assert_eq!(next(&mut socket).await, Err(SHUTDOWN));
     author.publish(1).await;
     let from =
@@ -78,7 +78,7 @@ fn a_node_that_dies_while_it_drains_completes_the_drain_when_it_is_back() {
         machines.put('c', bytes);
     }
     machines.start("d");
-    assert_eq!(machines.json("drain c --no-wait")["is_empty"], false);
+    assert_eq!(machines.json("nodes drain c --no-wait")["is_empty"], false);
     machines.kill('c');
     machines.spawn('c');
     // The command is not repeated. Only the node itself can report that it has no blobs left.

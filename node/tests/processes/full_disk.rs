@@ -22,7 +22,7 @@ fn a_deleted_object_leaves_a_full_disk_within_seconds_and_a_lost_one_is_reported
     machines.put('a', 20_000);
     machines.put('a', 30_000);
     // With less than half of its reserve, a node would not take deletions either.
-    let free_bytes = machines.operator("nodes")["nodes"][0]["free_bytes"].as_u64();
+    let free_bytes = machines.operator("nodes")["items"][0]["free_bytes"].as_u64();
     let free_mib = free_bytes.expect("a number") >> 20;
     if free_mib >= RESERVE_MIB_MAX {
         return skip("the disk has more room than any reserve");
@@ -32,7 +32,7 @@ fn a_deleted_object_leaves_a_full_disk_within_seconds_and_a_lost_one_is_reported
     machines.settings = vec![("ROOST_DISK_FREE_MIN_MIB", reserve_mib.to_string().leak())];
     machines.start("a");
 
-    let (file, path) = (machines.folder.join("object"), url('a') + "/v1/drive/content?path=/new");
+    let (file, path) = (machines.folder.join("object"), url('a') + "/v2/drive/content?path=/new");
     let refused =
         curl(&["--oauth2-bearer", &machines.token, "-T", file.to_str().expect("plain"), &path]);
     let refused = String::from_utf8_lossy(&refused.stdout);

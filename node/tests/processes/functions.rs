@@ -77,7 +77,7 @@ async fn exceed_limits(cluster: &Cluster, url: &str) {
     }
     assert_eq!(visit(url, "GET /throw", "").await.field("effect"), "unknown");
     until("the route needs a key", async || visit(url, "GET /own", "").await.status == 401).await;
-    let site = format!("{url}/v1/site");
+    let site = format!("{url}/v2/site");
     for (to, expected) in [
         (&*site, "registration"),
         ("http://127.0.0.2:1", "private"),
@@ -94,7 +94,7 @@ async fn exceed_limits(cluster: &Cluster, url: &str) {
 async fn an_endless_top_level_is_refused_before_the_request_times_out() {
     let cluster = Cluster::with("endless", 1, &[("REQUEST_TIMEOUT_SECONDS", "5")]);
     let version = json!({ "source": "for (;;);" });
-    let answer = send(&cluster, "POST /v1/operator/functions/hello/versions", version).await;
+    let answer = send(&cluster, "POST /v2/operator/functions/hello/versions", version).await;
     assert_eq!(answer.code(), "function_refused");
 }
 
@@ -103,24 +103,24 @@ async fn what_a_function_prints_or_has_yet_to_get_goes_with_the_account() {
     let cluster = Cluster::with("printed", 1, &[]);
     let source = "export default { queue({ messages }) { console.log(messages[0].body.body); } };";
     let version = json!({ "source": source, "settings": { "events": ["posts.published"] } });
-    send(&cluster, "POST /v1/operator/functions/hello/versions", version).await;
+    send(&cluster, "POST /v2/operator/functions/hello/versions", version).await;
     let to = cluster.url("n1")["http://".len()..].parse().unwrap();
     let mut tokens = Vec::new();
     for handle in ["ann", "ben"] {
         let account = json!({ "handle": handle, "password": "correct horse" });
-        tokens.push(send(&cluster, "POST /v1/accounts", account).await.field("token"));
+        tokens.push(send(&cluster, "POST /v2/accounts", account).await.field("token"));
     }
     let post = async |user: usize, body: &str| {
-        let request = ask("POST /v1/posts").token(&tokens[user]);
+        let request = ask("POST /v2/posts").token(&tokens[user]);
         assert_eq!(request.json(json!({ "body": body }).to_string()).send(to).await.status, 201);
     };
     let read = async |path: &str| {
-        ask(&format!("GET /v1/operator/{path}")).token(cluster.operator()).send(to).await
+        ask(&format!("GET /v2/operator/{path}")).token(cluster.operator()).send(to).await
     };
     let calls = async || read("functions/hello/calls").await.text().to_owned();
     let waiting = async || {
         let queues = read("queues").await.json();
-        let mut all = queues["queues"].as_array().unwrap().iter();
+        let mut all = queues["items"].as_array().unwrap().iter();
         let counts = &all.find(|it| it["queue"] == "functions.calls").unwrap()["counts"];
         counts["ready"].as_u64().unwrap() + counts["running"].as_u64().unwrap()
     };
@@ -146,12 +146,12 @@ async fn a_deployment_removes_no_version_that_an_upstream_names() {
     let cluster = Cluster::with("pinned", 1, &[]);
     let add = || {
         let version = json!({ "source": "export default { fetch() {} };" });
-        send(&cluster, "POST /v1/operator/functions/hello/versions", version)
+        send(&cluster, "POST /v2/operator/functions/hello/versions", version)
     };
     let pin = |url: &str| {
         let upstream =
             json!({ "routes": [{ "host": "hello.example" }], "servers": [{ "url": url }] });
-        send(&cluster, "PUT /v1/operator/upstreams/pinned", upstream)
+        send(&cluster, "PUT /v2/operator/upstreams/pinned", upstream)
     };
     for version in 1..=10 {
         assert_eq!(add().await.json()["last_version"], version);
@@ -174,7 +174,7 @@ async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() 
     let register = |handle| {
         send(
             &cluster,
-            "POST /v1/accounts",
+            "POST /v2/accounts",
             json!({ "handle": handle, "password": "correct horse" }),
         )
     };
@@ -187,7 +187,7 @@ async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() 
         1,
         &["--settings", &settings, "--route", "hello.example", "--cron", "@yearly"],
     );
-    send(&cluster, "PUT /v1/operator/functions/hello/secrets/TOKEN", json!({ "value": "hush" }))
+    send(&cluster, "PUT /v2/operator/functions/hello/secrets/TOKEN", json!({ "value": "hush" }))
         .await;
     let version = |it| json!({ "version": it, "token": "hush", "url": "http://hello.example/a?b" });
     everywhere(&cluster, version(1)).await;
@@ -195,14 +195,14 @@ async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() 
     let routes = json!([{ "host": "hello.example" }, { "host": "hello.example", "path": "/own", "api_key": {} }]);
     send(
         &cluster,
-        "PUT /v1/operator/upstreams/function-hello",
+        "PUT /v2/operator/upstreams/function-hello",
         json!({ "routes": routes, "servers": servers }),
     )
     .await;
     deploy(&cluster, 2, &["--route", "hello.example/other"]);
     let broken = send(
         &cluster,
-        "POST /v1/operator/functions/hello/versions",
+        "POST /v2/operator/functions/hello/versions",
         json!({ "source": "export default {" }),
     );
     assert_eq!(broken.await.code(), "function_refused");
@@ -218,7 +218,7 @@ async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() 
     until("the schedule arrives before its start", async || {
         let soon = (boot::world::id().time() + SCHEDULE_DELAY).to_string()[..19].to_owned() + "Z";
         let schedule = json!({ "queue": "functions.calls", "payload": payload, "start": soon });
-        let answer = send(&cluster, "PUT /v1/operator/schedules/once", schedule).await;
+        let answer = send(&cluster, "PUT /v2/operator/schedules/once", schedule).await;
         assert!(answer.status == 200 || answer.code() == "schedule_past", "{answer:?}");
         answer.status == 200
     })
@@ -244,18 +244,18 @@ async fn an_event_that_is_larger_than_a_job_arrives_whole() {
     let bindings = json!([{ "name": "KV", "to": { "store": "seen" } }]);
     let settings = json!({ "bindings": bindings, "events": ["objects.blobs_held"] });
     let version = json!({ "source": source, "settings": settings });
-    let deployed = send(&cluster, "POST /v1/operator/functions/count/versions", version).await;
+    let deployed = send(&cluster, "POST /v2/operator/functions/count/versions", version).await;
     assert!(deployed.status < 300, "{deployed:?}");
 
     let account = json!({ "handle": "ann", "password": "correct horse" });
-    let ann = send(&cluster, "POST /v1/accounts", account).await.json();
+    let ann = send(&cluster, "POST /v2/accounts", account).await.json();
     let blocks = (0..900_u32).flat_map(|it| [4, it]).flat_map(u32::to_be_bytes);
-    let upload = ask("POST /v1/drive/blocks").token(ann["token"].as_str().unwrap());
+    let upload = ask("POST /v2/drive/blocks").token(ann["token"].as_str().unwrap());
     let to = cluster.url("n1")["http://".len()..].parse().unwrap();
     assert_eq!(upload.bytes(blocks.collect::<Vec<_>>()).send(to).await.status, 204);
 
     let held = until("the function has run", async || {
-        let read = ask("GET /v1/stores/seen/keys/held").token(cluster.operator());
+        let read = ask("GET /v2/stores/seen/keys/held").token(cluster.operator());
         matching(read.send(to).await, |it| it.status == 200)
     });
     assert_eq!(held.await.json()["value"], "900 true");

@@ -104,7 +104,7 @@ async fn feed(client: &Client, urls: &[String], first: usize) -> Vec<(String, St
     let (mut items, mut seen, mut cursor) = (Vec::new(), BTreeSet::new(), String::new());
     let mut nodes = urls.iter().cycle().skip(first);
     loop {
-        let path = format!("/v1/me/feed?limit=100{cursor}");
+        let path = format!("/v2/me/feed?limit=100{cursor}");
         let (status, page) = until("a node answers", async || {
             let url = nodes.next().expect("there are nodes");
             client.once(url, &Method::GET, &path, "", &Value::Null).await

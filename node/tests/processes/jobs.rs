@@ -15,7 +15,7 @@ const STEP_MILLIS: u64 = 100;
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
-const JOBS: &str = "/v1/operator/queues/jobs.probe/jobs";
+const JOBS: &str = "/v2/operator/queues/jobs.probe/jobs";
 
 /// Enqueues a job, and waits until it runs and has a checkpoint. Yields its id and the number of its node.
 async fn begin(client: &Client) -> (String, u64) {
@@ -81,7 +81,7 @@ fn a_job_of_a_killed_node_goes_on_elsewhere_from_its_checkpoint() {
 #[test]
 fn a_job_of_a_node_that_ends_goes_on_elsewhere_and_loses_no_attempt() {
     let mut cluster = Cluster::new("jobs-drained", 3);
-    assert!(cluster.operate(&["jobs"]).starts_with("queue "));
+    assert!(cluster.operate(&["queues", "list"]).starts_with("queue "));
     let (node, done) = goes_on_without(&cluster, Cluster::retire);
     // A lease that expires, or is released by others, costs an attempt.
     assert!(done.contains("attempt=1 ") && !done.contains("from=0"), "{done}");
@@ -91,7 +91,7 @@ fn a_job_of_a_node_that_ends_goes_on_elsewhere_and_loses_no_attempt() {
 #[test]
 fn a_job_of_a_drained_node_goes_on_elsewhere_and_loses_no_attempt() {
     let cluster = Cluster::new("jobs-emptied", 3);
-    let drain = |cluster: &Cluster, name: &str| drop(cluster.operate(&["drain", name]));
+    let drain = |cluster: &Cluster, name: &str| drop(cluster.operate(&["nodes", "drain", name]));
     let (node, done) = goes_on_without(&cluster, drain);
     assert!(done.contains("attempt=1 ") && !done.contains("from=0"), "{done}");
     assert!(!cluster.log(&format!("n{node}")).contains(&done), "{done}");

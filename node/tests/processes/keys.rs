@@ -35,8 +35,9 @@ fn keys_work_and_changes_are_recorded_without_a_quorum() {
     }));
     assert_eq!(runtime.block_on(scrape(&url, &metrics)), 200);
     wait_until("another node knows of the use", || {
-        let listed: Value = serde_json::from_str(&cluster.operate(&["keys", "--json"])).unwrap();
-        matching(listed, |it| it["keys"][0]["last_used_at"].is_string())
+        let listed: Value =
+            serde_json::from_str(&cluster.operate(&["keys", "list", "--json"])).unwrap();
+        matching(listed, |it| it["items"][0]["last_used_at"].is_string())
     });
 
     cluster.strike("n1");
@@ -51,13 +52,13 @@ fn keys_work_and_changes_are_recorded_without_a_quorum() {
     assert!(status.status.success(), "{status:?}");
     fs::write(&file, cluster.operator()).unwrap();
     let mut list = Command::new(program("roost"));
-    list.args(["keys", "--to", &url, "--token-file", &file]);
+    list.args(["keys", "list", "--to", &url, "--token-file", &file]);
     wait_until("a command names the cause", || {
         matching(list.output().unwrap(), |it| {
             String::from_utf8_lossy(&it.stderr).contains("docs/disasters.md")
         })
     });
-    let silence = ask("DELETE /v1/operator/silences/night").token(&on_call);
+    let silence = ask("DELETE /v2/operator/silences/night").token(&on_call);
     assert_eq!(runtime.block_on(silence.send(address(&url))).status, 200);
 
     // The last node dies as well, and starts alone.
@@ -73,10 +74,10 @@ fn keys_work_and_changes_are_recorded_without_a_quorum() {
     drop(alone);
 
     cluster.revive(&["n1", "n2", "n3"]);
-    let search = ask("GET /v1/operator/audit-log?who=on-call").token(cluster.operator());
+    let search = ask("GET /v2/operator/audit-log?who=on-call").token(cluster.operator());
     wait_until("the entry is replicated", || {
         let page = runtime.block_on(search.send(address(&cluster.url("n1")))).json();
-        let entry = json!(["target", "node", "result"].map(|it| &page["entries"][0][it]));
+        let entry = json!(["target", "node", "result"].map(|it| &page["items"][0][it]));
         matching(entry, |it| *it == json!(["name=night", "n3", "ok"]))
     });
 }

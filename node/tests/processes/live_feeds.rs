@@ -78,13 +78,13 @@ fn check_end(follower: &Follower) {
 
 /// The route of the session that a token belongs to.
 fn session(token: &str) -> String {
-    format!("/v1/me/sessions/{}", &token["roost_".len() + 26..][..26])
+    format!("/v2/me/sessions/{}", &token["roost_".len() + 26..][..26])
 }
 
 /// Another session of the author.
 async fn log_in(anybody: &Client) -> Client {
     let person = json!({ "handle": HANDLE, "password": PASSWORD });
-    let made = anybody.send(Method::POST, "/v1/sessions", "session", &person).await;
+    let made = anybody.send(Method::POST, "/v2/sessions", "session", &person).await;
     anybody.with(made.body["token"].as_str().unwrap_or_else(|| panic!("{made:?}")))
 }
 
@@ -257,7 +257,7 @@ fn clients_of_others_ask_and_go_on_with_another_token_when_theirs_has_expired() 
             assert_eq!(codes(follower, "connecting").last(), Some(&EXPIRED));
         }
         let post = json!({ "body": "post 1" });
-        let sent = log_in(&anybody).await.send(Method::POST, "/v1/me/feed", "later", &post).await;
+        let sent = log_in(&anybody).await.send(Method::POST, "/v2/posts", "later", &post).await;
         assert_eq!(sent.status, 201, "{sent:?}");
         for follower in &mut followers {
             follower.wait_for(|it| number(&it["data"]) == Some(1));

@@ -37,7 +37,7 @@ fn activations(cluster: &Cluster) -> Vec<[Value; 3]> {
 async fn log_in(anybody: Client, url: String, answered: Arc<AtomicUsize>) {
     let guest = json!({ "handle": "nobody", "password": PASSWORD });
     loop {
-        match anybody.once(&url, &Method::POST, "/v1/sessions", "log-in", &guest).await {
+        match anybody.once(&url, &Method::POST, "/v2/sessions", "log-in", &guest).await {
             Ok((status, body)) => {
                 assert_eq!(status, 401, "{body}");
                 answered.fetch_add(1, Ordering::Relaxed);

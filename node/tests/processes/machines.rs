@@ -11,6 +11,9 @@ use local_cluster::{Node, Process, SMALL, command};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, folder, program, wait_until};
 
+/// The file with settings that gives commands the secret.
+pub(crate) const CONFIG: &str = "operator.toml";
+
 /// Machines with names of one letter. The first three found the cluster. All end with the test.
 pub(crate) struct Machines {
     pub(crate) folder: PathBuf,
@@ -42,6 +45,7 @@ impl Machines {
     pub(crate) fn without_nodes(name: &str) -> Self {
         let folder = folder(name);
         fs::write(folder.join("secret"), "a secret that is long enough").expect("it is ours");
+        fs::write(folder.join(CONFIG), "secret_file = 'secret'").expect("it is ours");
         let (running, settings, flags, token) = Default::default();
         let program = program("roost").display().to_string();
         Self { folder, running, settings, program, shards: "2", flags, peers: "abc", token }
@@ -56,7 +60,7 @@ impl Machines {
                 &account,
                 "-H",
                 "Idempotency-Key: ann",
-                &(url('a') + "/v1/accounts"),
+                &(url('a') + "/v2/accounts"),
             ]);
             let created: Value = serde_json::from_slice(&created.stdout).unwrap_or_default();
             created["token"].as_str().unwrap_or_default().clone_into(&mut self.token);
@@ -122,10 +126,8 @@ impl Machines {
         let to = url(*self.running.keys().next().expect("one runs"));
         let mut command = Command::new("timeout");
         command.arg("180").arg(program("roost")).args(line.split(' '));
-        let output = command
-            .args(["--to", &to, "--secret-file", "secret"])
-            .current_dir(&self.folder)
-            .output();
+        let output =
+            command.args(["--to", &to, "--config", CONFIG]).current_dir(&self.folder).output();
         let Output { status, stdout, stderr } = output.expect("it starts");
         let text = |it| String::from_utf8(it).expect("it is UTF-8");
         if status.success() { Ok(text(stdout)) } else { Err(text(stderr)) }
@@ -140,7 +142,7 @@ impl Machines {
 
     /// Reads a route of operators at the first node that runs.
     pub(crate) fn operator(&self, path: &str) -> Value {
-        serde_json::from_str(&self.get(&format!("/v1/operator/{path}"))).expect("it is JSON")
+        serde_json::from_str(&self.get(&format!("/v2/operator/{path}"))).expect("it is JSON")
     }
 
     /// Reads any path there, as an operator.
@@ -167,7 +169,7 @@ impl Machines {
     /// Waits until the nodes that run have so many copies of blobs together, and so many blobs have too few.
     pub(crate) fn wait_for_copies(&self, count: u64, under_replicated: u64) {
         wait_until(&format!("{count} copies, {under_replicated} blobs with too few"), || {
-            let blobs = self.json("blobs");
+            let blobs = self.json("blobs status");
             let nodes = blobs["nodes"].as_array().expect("a list").iter();
             let copies: Vec<_> =
                 nodes.map(|it| &it["report"]["copies"]).filter(|it| it.is_object()).collect();

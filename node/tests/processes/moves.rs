@@ -16,28 +16,28 @@ const SIZES: [usize; 3] = [20_000, 1_500_000, 9_000_000];
 fn shards_follow_commands_and_a_drain_outlives_its_node() {
     let mut machines = Machines::new("moved");
     machines.put('a', SIZES[0]);
-    let follower = machines.json("explain 1")["nodes"]
+    let follower = machines.json("shards explain 1")["nodes"]
         .as_array()
         .unwrap()
         .iter()
         .find(|it| it["wanted"] == "voter")
         .unwrap()["name"]
         .clone();
-    let moved = machines.roost(&format!("move 1 {}", follower.as_str().unwrap())).unwrap();
+    let moved = machines.roost(&format!("shards move 1 {}", follower.as_str().unwrap())).unwrap();
     assert!(
         moved.lines().any(|it| it.contains("leader  leader") && it.contains("roost shards move")),
         "{moved}"
     );
-    machines.refuses("weight a 1001", "node_weight");
-    assert_eq!(machines.json("weight a 300 --no-wait")["weight"], 300);
+    machines.refuses("nodes weigh a 1001", "node_weight");
+    assert_eq!(machines.json("nodes weigh a 300 --no-wait")["weight"], 300);
 
-    machines.json("drain c --no-wait");
+    machines.json("nodes drain c --no-wait");
     machines.kill('c');
-    let drained = machines.json("drain c");
+    let drained = machines.json("nodes drain c");
     assert_eq!((&drained["is_empty"], &drained["copies"]), (&true.into(), &2.into()));
-    machines.json("undrain c --no-wait");
+    machines.json("nodes undrain c --no-wait");
     machines.start("c");
-    assert_eq!(machines.json("undrain c")["replicas"], 3);
+    assert_eq!(machines.json("nodes undrain c")["replicas"], 3);
     machines.wait_for_copies(3, 0);
 }
 
@@ -52,10 +52,11 @@ fn a_node_that_joins_with_a_full_disk_can_be_drained() {
     machines.settings = vec![("ROOST_DISK_FREE_MIN_MIB", "1048576"), ("ROOST_WEIGHT", "1000")];
     machines.spawn('d');
     wait_until("a move waits for d", || {
-        let waits = |shard| machines.json(&format!("explain {shard}"))["waits_for"].to_string();
+        let waits =
+            |shard| machines.json(&format!("shards explain {shard}"))["waits_for"].to_string();
         ["0", "1", "meta"].into_iter().any(|it| waits(it).contains("d, whose disk is nearly full"))
     });
-    assert_eq!(machines.json("drain d")["is_empty"], true);
+    assert_eq!(machines.json("nodes drain d")["is_empty"], true);
 }
 
 #[test]

@@ -95,7 +95,7 @@ fn lose_the_quorum(machines: &mut Machines) {
         ["meta", "b, c", DISASTERS].iter().all(|it| said.contains(it)).then_some(()).ok_or(said)
     });
     machines.launch('c', shell('c', &quote(OPERATE, "systemctl enable")));
-    for line in ["drain b", "remove b", "backup /mnt/backup/roost"] {
+    for line in ["nodes drain b", "nodes remove b", "backups create /mnt/backup/roost"] {
         machines.refuses(line, DISASTERS);
     }
     let status = run(machines, 'a', &quote(OPERATE, "sudo roost status"));
@@ -182,7 +182,7 @@ fn lose_a_disk(machines: &mut Machines) {
     machines.put('c', SIZES[1]);
     machines.check(&SIZES);
     machines.wait_for_copies(6, 3);
-    machines.refuses("drain b", "move_loses_quorum");
+    machines.refuses("nodes drain b", "move_loses_quorum");
 
     wipe(machines, 'a');
     start(machines, "a", &quote(OPERATE, "systemctl enable"));
@@ -197,14 +197,14 @@ fn lose_a_disk(machines: &mut Machines) {
 fn grow_and_drain(machines: &mut Machines) {
     let load = Load::new(vec![url('a'), url('b')]);
     start(machines, "d", &quote(OPERATE, "--advertise d:7400"));
-    machines.refuses("remove c", "node_not_empty");
-    machines.refuses("drain x", "node_unknown");
+    machines.refuses("nodes remove c", "node_not_empty");
+    machines.refuses("nodes drain x", "node_unknown");
     let drained = run(machines, 'a', &quote(OPERATE, "sudo roost nodes drain"));
     assert!(drained.contains("c is empty"), "{drained}");
     load.check();
     assert!(!is_ready('c'));
-    machines.refuses("move 0 c", "node_takes_nothing");
-    machines.refuses("remove c", "node_running");
+    machines.refuses("shards move 0 c", "node_takes_nothing");
+    machines.refuses("nodes remove c", "node_running");
 
     stop(machines, 'c');
     run(machines, 'a', &quote(OPERATE, "sudo roost nodes remove"));

@@ -10,7 +10,7 @@ use crate::machines::{Machines, curl, url};
 
 /// Head and body of the response to a `GET` of the author's own posts.
 fn read(author: &Author, node: char, headers: &[&str]) -> String {
-    let to = format!("{}/v1/users/{}/posts", url(node), author.user());
+    let to = format!("{}/v2/posts?author={}", url(node), author.user());
     let mut arguments = vec!["--include", "--oauth2-bearer", author.token(), &to];
     arguments.extend(headers.iter().flat_map(|it| ["--header", it]));
     String::from_utf8(curl(&arguments).stdout).expect("it is UTF-8")
@@ -26,7 +26,7 @@ fn a_node_without_a_quorum_answers_only_the_stale_reads_that_its_operator_allows
     let (runtime, mut machines) = (Runtime::new().unwrap(), Machines::new("replica-reads"));
     let author = runtime.block_on(Author::register(&client("abc"), 0));
     runtime.block_on(author.publish(0));
-    machines.json("backup target");
+    machines.json("backups create target");
     let (session, eventual) = ("Roost-Consistency: session", "Roost-Consistency: eventual");
     let mut token = header(&read(&author, 'a', &[session]), "roost-session").to_owned();
     for node in "abcca".chars() {
@@ -49,7 +49,9 @@ fn a_node_without_a_quorum_answers_only_the_stale_reads_that_its_operator_allows
         scope.spawn(move || wait_until("eventual reads fail", || is_refused('a', &unbounded)));
         wait_until("sessions fail", || is_refused('a', &[session, &token]));
     });
-    wait_until("no load is known", || machines.json("hot")["silent_shards"] == json!([0, 1]));
+    wait_until("no load is known", || {
+        machines.json("shards hot")["silent_shards"] == json!([0, 1])
+    });
 
     machines.settings.push(("ROOST_SAFETY", "{stale_read_seconds = 3600}"));
     machines.start("b");

@@ -80,6 +80,6 @@ fn a_stopped_cluster_starts_at_the_new_addresses_in_peers() {
     machines.put('b', 800);
     wait_until("the roster has the new addresses", || {
         let nodes = machines.operator("nodes");
-        (0..3).all(|it| nodes["nodes"][it]["address"] == peers[it].to_string())
+        (0..3).all(|it| nodes["items"][it]["address"] == peers[it].to_string())
     });
 }

@@ -26,13 +26,13 @@ pub(crate) async fn register(cluster: &Cluster) -> (Client, watch::Sender<Vec<St
 }
 
 async fn used_bytes(client: &Client) -> u64 {
-    let usage = client.send(Method::GET, "/v1/me/storage", "", &Value::Null).await;
+    let usage = client.send(Method::GET, "/v2/me/storage", "", &Value::Null).await;
     usage.body["used_bytes"].as_u64().unwrap_or_else(|| panic!("{usage:?}"))
 }
 
 /// Waits until an uploaded file was processed.
 async fn wait_until_ready(client: &Client, file: &str) {
-    let path = format!("/v1/me/files/{file}");
+    let path = format!("/v2/me/files/{file}");
     let read = async || client.send(Method::GET, &path, "", &Value::Null).await.body;
     until("the file is processed", async || read().await["state"] == "ready").await;
 }
@@ -40,7 +40,7 @@ async fn wait_until_ready(client: &Client, file: &str) {
 /// Makes a bucket, and returns the section `[blobs]` that names it.
 pub(crate) fn place(service: &Cluster, operator: &Client, runtime: &Runtime) -> String {
     let settings = json!({});
-    let bucket = operator.send(Method::PUT, "/v1/me/buckets/blobs", "bucket", &settings);
+    let bucket = operator.send(Method::PUT, "/v2/me/buckets/blobs", "bucket", &settings);
     let bucket = runtime.block_on(bucket);
     assert!((200..300).contains(&bucket.status), "{bucket:?}");
     let secret = PathBuf::from(service.data("s3-secret"));

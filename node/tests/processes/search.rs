@@ -20,14 +20,14 @@ async fn publish(authors: &[Client], posts: &mut BTreeSet<String>) {
     for author in authors {
         let body = json!({ "body": format!("학교에서 {}", posts.len()) });
         let published =
-            author.send(Method::POST, "/v1/me/feed", &format!("p{}", posts.len()), &body).await;
+            author.send(Method::POST, "/v2/posts", &format!("p{}", posts.len()), &body).await;
         posts.insert(published.body["post"].to_string());
     }
 }
 
 /// What a node finds, unless it says that this is not all.
 async fn found(client: &Client, url: &str) -> Option<BTreeSet<String>> {
-    let path = "/v1/search?q=%ED%95%99%EA%B5%90&limit=100";
+    let path = "/v2/search?q=%ED%95%99%EA%B5%90&limit=100";
     let (_, page) = client.once(url, &Method::GET, path, "", &Value::Null).await.ok()?;
     let items = page["items"].as_array().filter(|_| page["is_partial"] == false)?;
     assert_eq!(page["total"], items.len());
@@ -57,7 +57,7 @@ async fn all_find(
 /// Waits until a node has a current index of so many shards.
 async fn indexed(operator: &Client, node: &str, shards: usize) {
     let is_current = async || {
-        let status = operator.send(Method::GET, "/v1/operator/search", "", &Value::Null).await.body;
+        let status = operator.send(Method::GET, "/v2/operator/search", "", &Value::Null).await.body;
         let own = status["nodes"].as_array().into_iter().flatten().filter(|it| it["name"] == node);
         let all = own.filter_map(|it| it["index"]["shards"].as_array()).flatten();
         all.filter(|it| it["state"] == "current").count() == shards
@@ -73,7 +73,7 @@ async fn answers_alone(cluster: &Cluster, client: &Client) {
     cluster.strike("n2");
     cluster.strike("n3");
     tokio::time::sleep(CACHE_EXPIRY).await;
-    let (url, path) = (cluster.url(LEADER), "/v1/search?q=absent");
+    let (url, path) = (cluster.url(LEADER), "/v2/search?q=absent");
     until("the last node answers", async || {
         let answer = client.once(&url, &Method::GET, path, "", &Value::Null).await;
         answer.is_ok_and(|it| it.1["total"] == 0)
@@ -96,7 +96,7 @@ fn everything_is_found_while_a_node_is_killed_damaged_and_wiped() {
             let made = anybody
                 .send(
                     Method::POST,
-                    "/v1/accounts",
+                    "/v2/accounts",
                     &format!("account-of-author-{number}"),
                     &account,
                 )
@@ -136,7 +136,7 @@ fn everything_is_found_while_a_node_is_killed_damaged_and_wiped() {
         indexed(&operator, "n3", shards).await;
         all_find(&anybody, &cluster.urls(), &posts, &posts).await;
 
-        cluster.operate(&["split", "0"]);
+        cluster.operate(&["shards", "split", "0"]);
         publish(&authors, &mut posts).await;
         all_find(&anybody, &cluster.urls(), &BTreeSet::new(), &posts).await;
         assert!(cluster.operate(&["search", "rebuild"]).starts_with("Engine: embedded"));

@@ -107,10 +107,10 @@ async fn one_command_makes_a_site_and_a_failed_one_leaves_nothing() {
     assert_eq!(settings(), written);
 
     let _node = machine.start("").await;
-    let site = ask("GET /v1/site").send(machine.listen).await;
+    let site = ask("GET /v2/site").send(machine.listen).await;
     assert_eq!([site.field("name"), site.field("registration")], ["Magpies", "invitation"]);
-    let session = machine.forward("https", with_password("POST /v1/sessions", "ann")).await;
-    let cases = ask("GET /v1/moderation/cases").token(&session.field("token"));
+    let session = machine.forward("https", with_password("POST /v2/sessions", "ann")).await;
+    let cases = ask("GET /v2/moderation/cases").token(&session.field("token"));
     assert_eq!(machine.forward("https", cases).await.status, 200);
     assert_eq!(machine.risks(), ["alert_receiver_missing", "backups_local"]);
 }
@@ -121,26 +121,24 @@ async fn a_cluster_that_was_told_nothing_is_safe() {
                     [backup]\nevery_seconds = 1\n[[limits]]\nname = 'member_posts'\nlimit = 1";
     let machine = Machine::new("safe-defaults", settings);
     let node = machine.start("").await;
-    let stranger = machine.forward("https", with_password("POST /v1/accounts", "eve")).await;
+    let stranger = machine.forward("https", with_password("POST /v2/accounts", "eve")).await;
     assert_eq!((stranger.status, &*stranger.code()), (403, "invitation_required"));
 
     let operator = machine.run("token --config roost.toml").unwrap();
-    let create = with_password("POST /v1/operator/accounts", "ann").token(operator.trim());
+    let create = with_password("POST /v2/operator/accounts", "ann").token(operator.trim());
     let token = create.send(machine.listen).await.field("token");
     for request in [
-        with_password("POST /v1/sessions", "ann"),
+        with_password("POST /v2/sessions", "ann"),
         with_password("POST /v2/sessions", "ann"),
         ask("GET /").header("Accept: text/html"),
-        ask("GET /v1/me").header("Authorization: Basic YTpi"),
+        ask("GET /v2/me").header("Authorization: Basic YTpi"),
     ] {
         assert_eq!(machine.forward("http", request).await.code(), "tls_required");
     }
 
     let post = |line: &str| ask(line).token(&token).json(r#"{"body": "Tea?"}"#);
-    assert_eq!(post("POST /v1/posts").send(machine.listen).await.status, 201);
-    for line in ["POST /v2/posts", "POST /v1/me/feed"] {
-        assert_eq!(post(line).send(machine.listen).await.status, 429, "{line}");
-    }
+    assert_eq!(post("POST /v2/posts").send(machine.listen).await.status, 201);
+    assert_eq!(post("POST /v2/posts").send(machine.listen).await.status, 429);
     let id = "00000000000000000000000001";
     for (request, rule) in [
         (ask(&format!("PUT /v2/me/following/{id}")).token(&token), "member_follows"),
@@ -165,7 +163,7 @@ async fn a_cluster_that_was_told_nothing_is_safe() {
     machine.run("backups keygen key --from-secret password").unwrap();
     assert!(machine.run(&format!("{verify} --identity key")).unwrap().contains("are sound"));
     let _node = machine.start("--restore data/local-backups --cluster new --data new").await;
-    assert_eq!(ask("GET /v1/me").token(&token).send(machine.listen).await.status, 200);
+    assert_eq!(ask("GET /v2/me").token(&token).send(machine.listen).await.status, 200);
 }
 
 #[tokio::test]
@@ -175,7 +173,7 @@ async fn status_names_what_a_cluster_without_safe_defaults_lacks() {
     let machine = Machine::new("unsafe-settings", settings);
     let _node = machine.start("").await;
     assert_eq!(
-        machine.forward("http", with_password("POST /v1/accounts", "eve")).await.status,
+        machine.forward("http", with_password("POST /v2/accounts", "eve")).await.status,
         201
     );
     let expected = [

@@ -30,7 +30,7 @@ async fn publish_without_retries(author: &Author, node: char, is_over: &AtomicBo
     while !is_over.load(Relaxed) {
         let body = json!({ "body": posts.to_string() });
         let answer =
-            client.once(&url(node), &Method::POST, "/v1/me/feed", &posts.to_string(), &body).await;
+            client.once(&url(node), &Method::POST, "/v2/posts", &posts.to_string(), &body).await;
         assert!(matches!(answer, Ok((201, _))), "{answer:?}");
         posts += 1;
         tokio::time::sleep(PAUSE).await;
@@ -39,7 +39,7 @@ async fn publish_without_retries(author: &Author, node: char, is_over: &AtomicBo
 }
 
 fn shards(machines: &Machines) -> Vec<Value> {
-    machines.json("hot")["shards"].as_array().expect("a list").clone()
+    machines.json("shards hot")["shards"].as_array().expect("a list").clone()
 }
 
 #[test]
@@ -48,20 +48,22 @@ fn no_request_fails_in_splits_and_a_backup_restores_them() {
     machines.put('a', OBJECT_BYTES);
     let (anybody, is_over) = (client("abc"), AtomicBool::new(false));
     let authors = runtime.block_on(join_all((0..6).map(|it| Author::register(&anybody, it))));
-    let (consumer, position) = ("/v1/operator/shards/0/consumers/search", json!({ "position": 0 }));
+    let (consumer, position) = ("/v2/operator/shards/0/consumers/search", json!({ "position": 0 }));
     let operator = anybody.with(&machines.operator_token());
     assert!(
         runtime.block_on(operator.send(Method::PUT, consumer, "first", &position)).status < 300
     );
-    machines.json("backup target");
+    machines.json("backups create target");
     let split = || {
         for (shard, new_shard) in [(0, 2), (1, 3), (2, 4)] {
-            assert_eq!(machines.json(&format!("split {shard}"))["new_shard"], new_shard);
+            assert_eq!(machines.json(&format!("shards split {shard}"))["new_shard"], new_shard);
         }
-        machines.refuses("split 5", "shard_unknown");
-        machines.refuses("split meta", "shard_indivisible");
-        wait_until("an author is hot", || machines.roost("hot").unwrap().contains("posts.author"));
-        assert!(machines.roost("hot").unwrap().contains("interactive"), "waits are listed");
+        machines.refuses("shards split 5", "shard_unknown");
+        machines.refuses("shards split meta", "shard_indivisible");
+        wait_until("an author is hot", || {
+            machines.roost("shards hot").unwrap().contains("posts.author")
+        });
+        assert!(machines.roost("shards hot").unwrap().contains("interactive"), "waits are listed");
     };
     let counts = thread::scope(|scope| {
         let publishing = authors.iter().zip("abcabc".chars());
@@ -81,18 +83,18 @@ fn no_request_fails_in_splits_and_a_backup_restores_them() {
     };
     check(&machines);
     let column = |list: &str, field: &str| {
-        let items = machines.operator(list)[list].take();
+        let items = machines.operator(list)["items"].take();
         items.as_array().unwrap().iter().filter_map(|it| it[field].as_u64()).collect::<Vec<_>>()
     };
     assert_eq!(column("shards", "parent"), [0, 1, 2]);
     assert_eq!(column("consumers", "shard"), [0, 2, 4], "children have the parent's consumers");
 
-    machines.json("split 4 --no-wait");
-    machines.json("backup target");
+    machines.json("shards split 4 --no-wait");
+    machines.json("backups create target");
     lose(&mut machines, "abc", "--restore target");
     machines.start("abc");
     check(&machines);
-    assert_eq!(machines.json("split 5")["new_shard"], 6);
+    assert_eq!(machines.json("shards split 5")["new_shard"], 6);
     check(&machines);
 }
 
@@ -105,7 +107,7 @@ fn split_by_itself(name: &str, settings: &'static str, writes: u64, at_once: usi
     let operator = client("a").with(&machines.operator_token());
     let value = json!({ "value": "v".repeat(VALUE_BYTES) });
     let write = async |probe: u64| {
-        let path = format!("/v1/operator/probes/{probe}");
+        let path = format!("/v2/operator/probes/{probe}");
         let answer =
             operator.once(&url('a'), &Method::PUT, &path, &probe.to_string(), &value).await;
         assert!(matches!(answer, Ok((200, _))), "{answer:?}");
@@ -143,13 +145,13 @@ fn leaders_go_to_the_preferred_region_and_leave_it_when_it_is_lost() {
             shards(machines).iter().filter(|it| is_there(it)).count() == 2
         });
     };
-    assert_eq!(machines.json("region asia")["region"], "asia");
-    machines.refuses("region mars", "region_unknown");
+    assert_eq!(machines.json("regions prefer asia")["region"], "asia");
+    machines.refuses("regions prefer mars", "region_unknown");
     led_by(&machines, "c");
     machines.kill('c');
     led_by(&machines, "ab");
     wait_until("the closed port is noticed", || {
         (machines.log('a') + &machines.log('b')).contains("its port is closed")
     });
-    assert_eq!(machines.json("region --any")["region"], Value::Null);
+    assert_eq!(machines.json("regions clear")["region"], Value::Null);
 }

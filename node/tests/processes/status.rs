@@ -1,4 +1,4 @@
-//! Output of `roost status` and `roost shards`.
+//! Output of `roost status` and `roost shards list`.
 
 use std::collections::BTreeSet;
 
@@ -17,12 +17,12 @@ const META: u64 = 4_294_967_295;
 /// The list of this name that a command prints as JSON, once it is as it should be.
 fn list(
     cluster: &Cluster,
-    command: &str,
+    command: &[&str],
     name: &str,
     is_settled: impl Fn(&[Value]) -> bool,
 ) -> Vec<Value> {
     wait_until(&format!("the {name} settle"), || {
-        let text = cluster.operate(&[command, "--json"]);
+        let text = cluster.operate(&[command, &["--json"]].concat());
         let told: Value = serde_json::from_str(&text).expect("it is JSON");
         let list = told[name].as_array().expect("a list");
         if is_settled(list) { Ok(list.clone()) } else { Err(text) }
@@ -37,7 +37,7 @@ fn number(of: &Value, field: &str) -> u64 {
 fn check_nodes(cluster: &Cluster) {
     let all_led =
         |it: &[Value]| it.iter().map(|it| number(it, "leads")).sum::<u64>() == COPIES as u64;
-    let nodes = list(cluster, "status", "nodes", all_led);
+    let nodes = list(cluster, &["status"], "nodes", all_led);
     assert_eq!(nodes.len(), NODES);
     for (at, node) in (1..).zip(&nodes) {
         assert_eq!((number(node, "node"), &node["name"]), (at, &format!("n{at}").into()), "{node}");
@@ -59,12 +59,12 @@ fn copies(shard: &Value) -> &[Value] {
     shard["copies"].as_array().expect("a list")
 }
 
-fn check_shards(cluster: &Cluster, command: &str) {
+fn check_shards(cluster: &Cluster, command: &[&str], name: &str) {
     // What nodes tell of themselves is some time old.
     let has_begun = |it: &Value| it["copy"].is_object() && number(&it["copy"], "applied") > 0;
     let is_whole = |it: &Value| copies(it).iter().all(has_begun);
     let all_serve = |it: &[Value]| it.iter().all(|it| it["is_serving"] == true && is_whole(it));
-    let shards = list(cluster, command, "shards", all_serve);
+    let shards = list(cluster, command, name, all_serve);
     let numbers = shards.iter().map(|it| number(it, "shard"));
     assert!(numbers.eq([0, 1, 2, 3, META]), "{shards:?}");
     for shard in &shards {
@@ -103,9 +103,9 @@ fn status_shows_every_node_and_every_shard() {
         assert_eq!(format!("n{}", shard["leader"]), LEADER, "{shard}");
     }
     check_nodes(&cluster);
-    for command in ["status", "shards"] {
-        check_shards(&cluster, command);
-        let shards = rows(&cluster.operate(&[command]), "shard");
+    for (command, name) in [(&["status"][..], "shards"), (&["shards", "list"], "items")] {
+        check_shards(&cluster, command, name);
+        let shards = rows(&cluster.operate(command), "shard");
         assert!(shards.iter().map(|it| &*it[0]).eq(["0", "1", "2", "3", "meta"]), "{shards:?}");
         let groups: BTreeSet<_> =
             shards[..4].iter().filter_map(|it| it.last()?.parse::<u32>().ok()).collect();

@@ -40,7 +40,7 @@ fn operators_manage_stores_and_their_access_keys() {
     let values = ["a", "b"].map(|it| client.get::<_, Option<u8>>(it).expect("it may read"));
     assert_eq!(values, [Some(1), None]);
     wait_until("the reads are counted", || {
-        let row = store_row(&stores("stores"), "cache");
+        let row = store_row(&stores("stores list"), "cache");
         row.starts_with("single volatile 1 ") && row.ends_with(" 3.0 MiB 50.0 % lfu 0")
     });
 
@@ -53,7 +53,7 @@ fn operators_manage_stores_and_their_access_keys() {
     let keys = stores("stores list-keys cache");
     assert!(!keys.contains(&id) && keys.contains("read-only"), "{keys}");
     stores("stores delete cache");
-    assert_eq!(line(&stores("stores"), "cache"), None);
+    assert_eq!(line(&stores("stores list"), "cache"), None);
 
     let refusals = [
         ("create jobs", "store_exists: "),
@@ -67,7 +67,7 @@ fn operators_manage_stores_and_their_access_keys() {
     for (words, expected) in refusals {
         let mut command = Command::new(program("roost"));
         command.arg("stores").args(words.split(' '));
-        command.args(["--to", &cluster.url("n1"), "--secret-file", &cluster.secret()]);
+        command.args(["--to", &cluster.url("n1"), "--config", &cluster.config()]);
         let output = command.output().expect("it starts");
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success() && error.contains(expected), "{words}: {error}");

@@ -34,7 +34,7 @@ async fn log(cluster: &Cluster, node: &str, text: &str) {
 
 async fn wait_for(cluster: &Cluster, path: &str, is_right: impl Fn(&Value) -> bool) {
     until(path, async || {
-        let request = ask(&format!("GET /v1/operator/{path}")).token(cluster.operator());
+        let request = ask(&format!("GET /v2/operator/{path}")).token(cluster.operator());
         let found = send(cluster, "n1", request).await.json();
         if is_right(&found) { Ok(()) } else { Err(found.to_string()) }
     })
@@ -50,7 +50,7 @@ async fn traces_cross_nodes_and_logs_need_no_quorum() {
         let account =
             json!({ "handle": format!("ann{number}"), "password": "correct horse battery" });
         let traced =
-            ask("POST /v1/accounts").header(format!("traceparent: 00-{id}-00f067aa0ba902b7-01"));
+            ask("POST /v2/accounts").header(format!("traceparent: 00-{id}-00f067aa0ba902b7-01"));
         assert_eq!(send(&cluster, "n2", traced.json(account.to_string())).await.status, 201);
     }
     wait_for(&cluster, &format!("traces/{id}"), |it| {
@@ -63,15 +63,7 @@ async fn traces_cross_nodes_and_logs_need_no_quorum() {
 
     log(&cluster, "n1", "tea one").await;
     let mut command = Command::new(program("roost"));
-    command.args([
-        "logs",
-        "-f",
-        "tea",
-        "--to",
-        &cluster.url("n1"),
-        "--secret-file",
-        &cluster.secret(),
-    ]);
+    command.args(["logs", "-f", "tea", "--to", &cluster.url("n1"), "--config", &cluster.config()]);
     let mut following = command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     let mut lines = BufReader::new(following.stdout.take().unwrap()).lines();
     let mut hear = async || timeout(TIMEOUT, lines.next_line()).await.unwrap().unwrap().unwrap();
@@ -85,17 +77,16 @@ async fn traces_cross_nodes_and_logs_need_no_quorum() {
     log(&cluster, "n1", "tea three").await;
     assert!(hear().await.ends_with("tea three"));
     wait_for(&cluster, "logs?service=roost&level=warn&text=detector", |it| {
-        it["missing_nodes"] == json!(["n2", "n3"]) && it["records"][0]["node"] == "n1"
+        it["missing_nodes"] == json!(["n2", "n3"]) && it["items"][0]["node"] == "n1"
     })
     .await;
-    let failed = send(&cluster, "n1", ask("GET /v1/handles/nobody")).await;
+    let failed = send(&cluster, "n1", ask("GET /v2/handles/nobody")).await;
     wait_for(&cluster, &format!("traces/{}", failed.header("x-request-id").unwrap()), |it| {
         it["spans"][1]["error"].as_str().is_some_and(|it| it.starts_with("shard "))
     })
     .await;
     cluster.revive(&["n2", "n3"]);
-    wait_for(&cluster, "logs?text=tea", |it| it["records"].as_array().map(Vec::len) == Some(3))
-        .await;
+    wait_for(&cluster, "logs?text=tea", |it| it["items"].as_array().map(Vec::len) == Some(3)).await;
 }
 
 #[tokio::test]

@@ -47,9 +47,9 @@ fn upload(cluster: &Cluster, token: &str) -> String {
 /// Waits until a node encodes the picture. Yields its name.
 async fn encoding(operator: &Client) -> String {
     until_within(2 * TIMEOUT, "a node encodes", async || {
-        let path = "/v1/operator/queues/videos.process/jobs?of=running";
+        let path = "/v2/operator/queues/videos.process/jobs?of=running";
         let jobs = operator.send(Method::GET, path, "", &Value::Null).await.body;
-        let jobs = jobs["jobs"].as_array().cloned().unwrap_or_default();
+        let jobs = jobs["items"].as_array().cloned().unwrap_or_default();
         let is_encoding = |it: &&Value| it["payload"].as_str().unwrap_or("").contains("encode");
         let node =
             jobs.iter().find(is_encoding).map(|it| &it["stage"]["running"]["worker"]["node"]);
@@ -60,7 +60,7 @@ async fn encoding(operator: &Client) -> String {
 
 /// Waits until all of a video is there.
 async fn ready(client: &Client, video: &str) -> Value {
-    let path = format!("/v1/videos/{video}");
+    let path = format!("/v2/videos/{video}");
     until_within(2 * TIMEOUT, "the video is ready", async || {
         let found = client.send(Method::GET, &path, "", &Value::Null).await.body;
         assert_ne!(found["state"], "failed", "{found}");
@@ -108,9 +108,9 @@ fn a_video_is_played_although_the_node_that_encoded_it_died() {
     let node = runtime.block_on(encoding(&operator));
     cluster.strike(&node);
     let found = runtime.block_on(ready(&anybody.with(author.token()), &video));
-    let path = format!("/v1/videos/{video}/tasks");
+    let path = format!("/v2/videos/{video}/tasks");
     let tasks = runtime.block_on(operator.send(Method::GET, &path, "", &Value::Null)).body;
-    let tasks = tasks["tasks"].as_array().expect("a list");
+    let tasks = tasks["items"].as_array().expect("a list");
     let encoded = tasks.iter().find(|it| it["task"]["encode"].is_array()).expect("it is there");
     assert!(encoded["node"].is_u64() && node != format!("n{}", encoded["node"]), "{tasks:?}");
 

@@ -53,7 +53,7 @@ fn each_acknowledged_event_counts_once_across_kills() {
     let Some(duckdb) = tool("ROOST_TEST_DUCKDB") else { return };
     let mut cluster =
         Cluster::with("warehouse", 3, &[("WAREHOUSE", &format!("{{duckdb = '{duckdb}'}}"))]);
-    let (url, token) = (cluster.url("n2") + "/v1/operator/", cluster.operator().to_owned());
+    let (url, token) = (cluster.url("n2") + "/v2/operator/", cluster.operator().to_owned());
     let operate = |method, path, body: &Value| send(method, &(url.clone() + path), &token, body);
     let lake = json!({ "handle": "lake", "password": "correct horse" });
     let owner: Value = serde_json::from_str(&operate("POST", "accounts", &lake).unwrap()).unwrap();
@@ -64,7 +64,7 @@ fn each_acknowledged_event_counts_once_across_kills() {
     let sql = "SELECT COUNT(*), COUNT(DISTINCT id) FROM events WHERE event = 'paid'";
     let count = || operate("POST", "sql?format=csv", &json!({ "sql": sql }));
     wait_until("all are loaded", || count().is_some_and(|it| it.contains(&format!(",{sent}\r"))));
-    let table = cluster.operate(&["sql", sql]);
+    let table = cluster.operate(&["warehouse", "query", sql]);
     assert!(table.split_whitespace().rev().take(2).eq([&*sent; 2]), "{table}");
 
     let report = json!({ "sql": format!("SELECT sleep_ms(3000), * FROM ({sql})") });
@@ -76,6 +76,6 @@ fn each_acknowledged_event_counts_once_across_kills() {
     let running =
         wait_until("a node runs the report", || ["n1", "n2", "n3"].into_iter().find(runs));
     cluster.kill(running);
-    let result = || cluster.operate(&["sql", "--report", "paid"]);
+    let result = || cluster.operate(&["reports", "show", "paid"]);
     wait_until("the report is done", || result().contains(&sent));
 }

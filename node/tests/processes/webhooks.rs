@@ -107,16 +107,16 @@ async fn send(cluster: &Cluster, token: &str, line: &str, body: Value) -> Answer
 
 async fn register(cluster: &Cluster) -> String {
     let account = json!({ "handle": "ann", "password": "correct horse" });
-    send(cluster, cluster.operator(), "POST /v1/operator/accounts", account).await.field("token")
+    send(cluster, cluster.operator(), "POST /v2/operator/accounts", account).await.field("token")
 }
 
 async fn publish(cluster: &Cluster, token: &str, text: &str) -> Answer {
-    send(cluster, token, "POST /v1/posts", json!({ "body": text, "custom": { "sku": 7 } })).await
+    send(cluster, token, "POST /v2/posts", json!({ "body": text, "custom": { "sku": 7 } })).await
 }
 
 /// Waits until a log has so many deliveries in a state. Returns the newest one, which has had an attempt.
 async fn logged(cluster: &Cluster, name: &str, state: &str, count: usize) -> Value {
-    let line = format!("GET /v1/operator/webhooks/{name}/deliveries?state={state}&limit=1");
+    let line = format!("GET /v2/operator/webhooks/{name}/deliveries?state={state}&limit=1");
     until(&line, async || {
         let log = send(cluster, cluster.operator(), &line, Value::Null).await.json();
         let is_there = log["counts"][state] == count && log["items"][0]["attempts"][0].is_object();
@@ -190,7 +190,7 @@ async fn failures_are_logged_retried_and_replayed() {
     publish(&cluster, &ann, "two").await;
     let unsent = logged(&cluster, "to-410", "failed", 2).await;
     assert_eq!(unsent["attempts"][0]["detail"], "the webhook is disabled");
-    let replay = "POST /v1/operator/webhooks/to-410/replay";
+    let replay = "POST /v2/operator/webhooks/to-410/replay";
     assert_eq!(
         send(&cluster, cluster.operator(), replay, json!({})).await.code(),
         "webhook_disabled"
@@ -218,7 +218,7 @@ async fn failures_are_logged_retried_and_replayed() {
         let mut settings = json!({ "url": receiver.url, "events": ["*", "chat.*"] });
         settings[field] = value;
         let answer =
-            send(&cluster, cluster.operator(), "PUT /v1/operator/webhooks/bad", settings).await;
+            send(&cluster, cluster.operator(), "PUT /v2/operator/webhooks/bad", settings).await;
         assert!(answer.code() == "webhook_invalid" && answer.text().contains(field), "{answer:?}");
     }
 }
@@ -231,7 +231,7 @@ async fn the_scope_of_webhooks_shows_no_event() {
     let delivery = format!("webhooks/shop/deliveries/{}", id.as_str().unwrap());
     for scope in ["events", "webhooks"] {
         let key = json!({ "name": scope, "scopes": [scope] });
-        let key = send(&cluster, cluster.operator(), "POST /v1/operator/keys", key).await;
+        let key = send(&cluster, cluster.operator(), "POST /v2/operator/keys", key).await;
         for (method, path, body, needed) in [
             ("GET", "webhooks/shop/secret", Value::Null, "webhooks"),
             ("GET", "webhooks/shop/deliveries", Value::Null, "events"),
@@ -239,7 +239,7 @@ async fn the_scope_of_webhooks_shows_no_event() {
             ("PUT", "webhooks/shop", json!({ "url": receiver.url, "events": ["*"] }), "all"),
             ("PUT", "write-checks/posts", json!({ "function": "a", "on_failure": "allow" }), "all"),
         ] {
-            let line = format!("{method} /v1/operator/{path}");
+            let line = format!("{method} /v2/operator/{path}");
             let answer = send(&cluster, &key.field("secret"), &line, body).await;
             assert_eq!(answer.status, if scope == needed { 200 } else { 403 }, "{scope}: {line}");
         }
@@ -253,7 +253,7 @@ async fn a_private_receiver_needs_the_setting() {
     let receiver = Receiver::start().await;
     let set = |url: String| {
         let settings = json!({ "url": url + "/200", "events": ["chat.*"], "retry_seconds": [] });
-        send(&cluster, cluster.operator(), "PUT /v1/operator/webhooks/shop", settings)
+        send(&cluster, cluster.operator(), "PUT /v2/operator/webhooks/shop", settings)
     };
     assert!(set(receiver.url.clone()).await.field("detail").contains("allowed_networks"));
     assert_eq!(set(receiver.url.replace("127.0.0.1", "localhost")).await.status, 200);
@@ -293,7 +293,7 @@ async fn a_hanging_receiver_delays_no_other_and_a_kill_loses_nothing() {
 async fn call(cluster: &Cluster, token: &str, key: &str) -> String {
     let url = cluster.url("n1").replace("http", "ws") + "/connection/websocket";
     let (mut socket, _) = connect_async(url).await.expect("it opens");
-    let rpc = json!({ "method": "Publish", "data": { "body": "spam", "idempotency_key": key } });
+    let rpc = json!({ "method": "CreatePost", "data": { "body": "spam", "idempotency_key": key } });
     let mut reply = String::new();
     for command in
         [json!({ "id": 1, "connect": { "token": token } }), json!({ "id": 2, "rpc": rpc })]
@@ -324,30 +324,29 @@ async fn a_function_checks_every_way_of_writing() {
     }
     let post = publish(&cluster, &ann, "fine").await.field("post");
     let group = json!({ "kind": "group", "name": "Shop" });
-    let group = send(&cluster, &ann, "POST /v1/conversations", group).await.field("conversation");
-    let messages = format!("/v1/conversations/{group}/messages");
+    let group = send(&cluster, &ann, "POST /v2/conversations", group).await.field("conversation");
+    let messages = format!("/v2/conversations/{group}/messages");
     let first = json!({ "client_id": "1", "body": "fine" });
     let seq = send(&cluster, &ann, &format!("POST {messages}"), first).await.json()["seq"].take();
     let (text, custom) = (json!({ "body": "spam" }), json!({ "custom": { "spam": true } }));
     let second = json!({ "client_id": "2", "body": "spam" });
     let poll = json!({ "question": "spam", "choices": ["a", "b"], "lasting_seconds": 3_600 });
-    let poll = send(&cluster, &ann, "POST /v1/polls", poll).await.field("poll");
+    let poll = send(&cluster, &ann, "POST /v2/polls", poll).await.field("poll");
     let with_poll = json!({ "body": "fine", "attachments": [{ "poll": poll }] });
     for (line, body, kind) in [
         ("POST /v2/posts".to_owned(), &with_poll, "posts.create"),
-        ("POST /v1/me/feed".to_owned(), &text, "posts.create"),
         ("POST /v2/posts".to_owned(), &text, "posts.create"),
-        (format!("PUT /v1/me/posts/{post}"), &text, "posts.edit"),
-        (format!("PATCH /v1/posts/{post}"), &custom, "posts.edit"),
+        (format!("PATCH /v2/posts/{post}"), &text, "posts.edit"),
+        (format!("PATCH /v2/posts/{post}"), &custom, "posts.edit"),
         (format!("POST {messages}"), &second, "messages.create"),
-        (format!("PUT {messages}/{seq}"), &text, "messages.edit"),
+        (format!("PATCH {messages}/{seq}"), &text, "messages.edit"),
         (format!("PATCH {messages}/{seq}"), &custom, "messages.edit"),
     ] {
         let answer = send(&cluster, &ann, &line, body.clone()).await;
         assert_eq!(answer.code(), "content_rejected", "{line}");
         assert_eq!(answer.field("detail"), format!("{kind} 26."));
     }
-    for line in [format!("GET {messages}"), format!("GET /v1/posts/{post}")] {
+    for line in [format!("GET {messages}"), format!("GET /v2/posts/{post}")] {
         let answer = send(&cluster, &ann, &line, Value::Null).await;
         assert!(answer.text().contains("fine") && !answer.text().contains("spam"), "{answer:?}");
     }

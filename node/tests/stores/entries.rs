@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 /// Sends a request below the store, with an access key.
 async fn send(site: &Site, secret: &str, line: &str, body: Value) -> Answer {
     let asked =
-        ask(&line.replacen(' ', " /v1/stores/a/", 1)).header(format!("X-Api-Key: {secret}"));
+        ask(&line.replacen(' ', " /v2/stores/a/", 1)).header(format!("X-Api-Key: {secret}"));
     site.rig.send(if body.is_null() { asked } else { asked.json(body.to_string()) }).await
 }
 
@@ -82,7 +82,7 @@ async fn a_prefix_is_listed_in_order_and_watched() {
     let (mut listed, mut cursor) = (Vec::new(), Some(String::new()));
     while let Some(from) = cursor.filter(|_| listed.len() < 100) {
         let page = get(&format!("keys?prefix=p:&limit=7{from}")).await.json();
-        listed.extend(page["entries"].as_array().unwrap().iter().map(|it| it["key"].clone()));
+        listed.extend(page["items"].as_array().unwrap().iter().map(|it| it["key"].clone()));
         cursor = page["next"].as_str().map(|it| format!("&cursor={it}"));
     }
     assert_eq!(listed, expected);

@@ -148,7 +148,7 @@ async fn every_change_of_a_read_key_invalidates_it_once() {
         reader.send("GET k\r\n").await;
         expect(&mut reader, &["[invalidate, [k]]", "2"]).await;
 
-        site.operate("PUT /v1/stores/a/keys/k", &json!({ "value": "3" })).await;
+        site.operate("PUT /v2/stores/a/keys/k", &json!({ "value": "3" })).await;
         expect(&mut reader, &["[invalidate, [k]]"]).await;
         let mut broadcast = tracking(&site, "BCAST PREFIX e NOLOOP").await;
         broadcast.check(&[("SET e1 1", "OK"), ("SET e2 1 PX 50", "OK")]).await;

@@ -28,10 +28,10 @@ const READS: [&str; 14] = [
 
 /// Starts a backup or a restore, and returns its view when it has ended.
 async fn complete(site: &Site, path: &str, order: &Value) -> Value {
-    let begun = site.operate(&format!("POST /v1/operator/{path}"), order).await;
+    let begun = site.operate(&format!("POST /v2/operator/{path}"), order).await;
     assert_eq!(begun.status, 200, "{begun:?}");
     until("it ends", async || {
-        let view = site.operate(&format!("GET /v1/operator/{path}"), &Value::Null).await;
+        let view = site.operate(&format!("GET /v2/operator/{path}"), &Value::Null).await;
         matching(view.json(), |it| it["running"] != true && it["progress"].is_null())
     })
     .await
@@ -76,7 +76,7 @@ async fn a_store_comes_back_with_all_types_of_keys() {
         json!({ "target": target, "bucket": ".media", "account": "ann", "name": "c" }),
     ] {
         assert_eq!(
-            site.operate("POST /v1/operator/restores", &order).await.code(),
+            site.operate("POST /v2/operator/restores", &order).await.code(),
             "invalid_input"
         );
     }
@@ -90,7 +90,7 @@ async fn transactions_that_a_backup_cuts_through_are_whole_or_absent() {
     let keys = |writer: usize| ["a", "b", "c", "d"].map(|it| format!("{it}{writer}"));
     let write = async |store: &str, secret: &str, writer: usize, round: usize| {
         let writes = keys(writer).map(|key| json!({ "key": key, "value": round.to_string() }));
-        let asked = ask(&format!("POST /v1/stores/{store}/transactions"))
+        let asked = ask(&format!("POST /v2/stores/{store}/transactions"))
             .header(format!("X-Api-Key: {secret}"));
         let answer = site.rig.send(asked.json(json!({ "writes": writes }).to_string())).await;
         assert_eq!(answer.status, 200, "{answer:?}");
@@ -114,7 +114,7 @@ async fn transactions_that_a_backup_cuts_through_are_whole_or_absent() {
     for writer in 0..WRITERS {
         let reads = keys(writer).map(|key| {
             site.rig.send(
-                ask(&format!("GET /v1/stores/b/keys/{key}")).header(format!("X-Api-Key: {secret}")),
+                ask(&format!("GET /v2/stores/b/keys/{key}")).header(format!("X-Api-Key: {secret}")),
             )
         });
         let values: Vec<_> = join_all(reads).await.iter().map(|it| it.field("value")).collect();

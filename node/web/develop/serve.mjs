@@ -2,7 +2,7 @@
 //
 //   node develop/serve.mjs PORT NODE        such as 8090 http://127.0.0.1:8080
 import { existsSync, readFileSync } from 'node:fs';
-import { createServer, request as ask } from 'node:http';
+import { request as ask, createServer } from 'node:http';
 import { extname, join, normalize } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -16,7 +16,7 @@ const KINDS = {
   '.png': 'image/png',
   '.webmanifest': 'application/json',
 };
-const OF_NODE = /^\/(v1|v2|l|files|media|video|session|oidc|connection|openapi\.json|metrics|livez|readyz)(\/|$)/;
+const OF_NODE = /^\/(v2|l|files|media|video|session|oidc|connection|openapi\.json|metrics|livez|readyz)(\/|$)/;
 
 /** The file that a node would answer with from its copy of the app. */
 function fileFor({ method, headers, url }) {

@@ -12,6 +12,7 @@ const TEXTS = {
     timers: 'Timers',
     letters: 'Dead letters',
     at: 'Time',
+    created_at: 'Time',
     command: 'Command',
     input: 'Input',
     from: 'From',
@@ -37,6 +38,7 @@ const TEXTS = {
     timers: '타이머',
     letters: '데드 레터',
     at: '시각',
+    created_at: '시각',
     command: '명령',
     input: '입력',
     from: '보낸 쪽',
@@ -52,7 +54,7 @@ const TEXTS = {
     unknownToken: '이 클러스터의 키나 운영자 토큰이 아닙니다.',
   },
 };
-const LETTER_COLUMNS = ['at', 'from', 'to', 'command', 'input', 'code', 'detail', 'shard', 'id'];
+const LETTER_COLUMNS = ['created_at', 'from', 'to', 'command', 'input', 'code', 'detail', 'shard', 'id'];
 
 function element(tag, properties, ...children) {
   const made = Object.assign(document.createElement(tag), properties);
@@ -114,7 +116,7 @@ export function mount(root, token, language) {
     problem.textContent = '';
     try {
       const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
-      const response = await fetch(`/v1/operator/entities${path}`, {
+      const response = await fetch(`/v2/operator/entities${path}`, {
         method: body ? 'POST' : 'GET',
         headers,
         body: JSON.stringify(body),
@@ -149,5 +151,5 @@ export function mount(root, token, language) {
     problem,
     result,
   );
-  void send('').then((all) => kinds.append(...(all?.kinds ?? []).map((it) => new Option(it.name))));
+  void send('').then((all) => kinds.append(...(all?.items ?? []).map((it) => new Option(it.name))));
 }

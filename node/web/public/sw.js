@@ -4,7 +4,7 @@ const CACHE = `shell ${SHELL.script} ${SHELL.style}`;
 const PAGE = '/index.html';
 /** After this time without an answer, the kept page is shown. */
 const PAGE_TIMEOUT_MS = 4_000;
-const ROUTE = '/v1/me/notifications';
+const ROUTE = '/v2/me/notifications';
 
 const change = (method, path, body) =>
   fetch(ROUTE + path, {
@@ -94,4 +94,4 @@ async function renew({ oldSubscription, newSubscription }) {
   await change('POST', '/targets', { address: { web_push: { endpoint, ...keys } }, label: '' });
 }
 
-const key = async () => (await (await fetch('/v1/notifications/web-push-key')).json()).key;
+const key = async () => (await (await fetch('/v2/notifications/web-push-key')).json()).key;

@@ -163,9 +163,9 @@ async function threadPages(ann) {
     'See you there',
   ]) {
     const more = posts.length ? { reply_to: { author, post: posts.at(-1) } } : {};
-    posts.push((await request(ann, 'POST', '/me/feed', { body, ...more })).post);
+    posts.push((await request(ann, 'POST', '/posts', { body, ...more })).post);
   }
-  await request(ann, 'PUT', `/me/posts/${posts[0]}`, { body: 'Cranes at the river, at last' });
+  await request(ann, 'PATCH', `/posts/${posts[0]}`, { body: 'Cranes at the river, at last' });
   await request(ann, 'PUT', `/users/${author}/posts/${posts[0]}/reactions/like`);
   const address = `/u/ann/${posts[0]}`;
   return [

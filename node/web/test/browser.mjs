@@ -66,7 +66,7 @@ export async function request(page, method, path, body) {
     ...(method !== 'GET' && { 'idempotency-key': randomUUID() }),
   };
   const ask = async ([path, options]) => {
-    const answer = await fetch(`/v1${path}`, options);
+    const answer = await fetch(`/v2${path}`, options);
     const { ok, status } = answer;
     // Busy nodes ask for another attempt.
     return ![429, 503, 504].includes(status) && { ok, status, text: await answer.text() };

@@ -146,7 +146,7 @@ await step('messages whose answers are lost outlive a reload, and come once and 
 await step('a message written offline is refused, and sent again', async () => {
   await lark.context().setOffline(true);
   await write(lark, 'late');
-  await request(wren, 'PUT', route, { is_read_only: true });
+  await request(wren, 'PATCH', route, { is_read_only: true });
   await lark.context().setOffline(false);
   await see(lark, '.is-pending', 'Only admins write');
   await lark.reload();
@@ -304,7 +304,7 @@ await step('a session that ends closes the conversation', async () => {
   await press(lark, 'Back', 'link');
   await lark.fill('[name=message]', 'my secret');
   await see(lark, at(LAST));
-  const { sessions } = await request(lark, 'GET', '/me/sessions');
+  const { items: sessions } = await request(lark, 'GET', '/me/sessions');
   await request(lark, 'DELETE', `/me/sessions/${sessions[0].session}`);
   await see(lark, 'form.account');
 });

@@ -104,7 +104,7 @@ await step('an upload over a file is skipped, kept beside it, or replaces the re
       'Upload',
       names.map((it) => text(it, content)),
     );
-  const address = (name) => `/v1/drive/content?path=/Work/${name}`;
+  const address = (name) => `/v2/drive/content?path=/Work/${name}`;
   const read = (name) => wren.evaluate(async (it) => (await fetch(it)).text(), address(name));
   await send('first', 'a10.md', 'a2.md');
   await see(wren, '.drive-activity', '2 of 2 uploaded');
@@ -333,7 +333,7 @@ await step('one file is shared, and its editor opens it from the notification an
 await step('the member of a replaced file gets the new one once the owner confirms it', async () => {
   const { entry, file } = await request(wren, 'GET', '/drive/entry?path=/Trip/notes.txt');
   await request(wren, 'POST', '/drive/pins', { entries: [entry] });
-  const address = `/v1/drive/content?path=/Trip/notes.txt&base=${file.revision}`;
+  const address = `/v2/drive/content?path=/Trip/notes.txt&base=${file.revision}`;
   await wren.evaluate((it) => fetch(it, { method: 'PUT', body: 'snow' }), address);
   await wren.goto(`${base}/notifications`);
   await wren.getByText('A shared file was replaced').click();
@@ -389,7 +389,7 @@ await step('no upload arrives in another folder that has taken the name of its o
   await request(wren, 'POST', '/drive/folders', { path: '/Trip/Maps' });
   for (const it of held) await it.continue();
   await see(wren, '.drive-activity li:nth-child(4)', 'its folder has changed');
-  assert.deepEqual((await request(wren, 'GET', '/drive/entries?path=/Trip/Maps')).entries, []);
+  assert.deepEqual((await request(wren, 'GET', '/drive/entries?path=/Trip/Maps')).items, []);
 });
 
 await step('the key of a device opens the drive until it is revoked', async () => {

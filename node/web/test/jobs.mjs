@@ -63,7 +63,7 @@ const left = (await letters()).length;
 await openConsolePage(page, 'stores');
 const noStores = await page.textContent('.listing .desk-nothing');
 const create = (method, path, data) =>
-  page.request.fetch(`${url}/v1/stores${path}`, {
+  page.request.fetch(`${url}/v2/stores${path}`, {
     method,
     data,
     headers: { authorization: `Bearer ${token}` },

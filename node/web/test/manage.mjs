@@ -134,7 +134,7 @@ await secret('New access key', { label: 'web', is_read_only: true });
 await shows('Read only');
 
 await open('limits');
-await does('New limit', { name: 'posting', limit: '5', routes: 'POST /v1/me/feed' });
+await does('New limit', { name: 'posting', limit: '5', routes: 'POST /v2/posts' });
 await does('Edit posting', { window_seconds: '7' });
 await shows('5 in 7 s');
 

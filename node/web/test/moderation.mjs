@@ -64,7 +64,7 @@ await shoot(mia, 'accounts');
 await act(mia, 'Approve');
 await enter(ben, base, 'login', 'ben', PASSWORD);
 
-const { post } = await request(ann, 'POST', '/me/feed', { body: 'Cheap watches, only today.' });
+const { post } = await request(ann, 'POST', '/posts', { body: 'Cheap watches, only today.' });
 await ben.goto(`${base}/u/ann/${post}`);
 await chooseForPost(ben.locator('.whole'), 'Report');
 await ben.check('[name=reason][value=spam]');
@@ -75,7 +75,7 @@ await ben.getByText('A moderator will review').waitFor();
 await ben.goto(`${base}/moderation`);
 told.refused = await ben.textContent('main .problem .wrong');
 
-await request(ann, 'PUT', `/me/posts/${post}`, { body: 'Have a nice day.' });
+await request(ann, 'PATCH', `/posts/${post}`, { body: 'Have a nice day.' });
 await mia.goto(`${base}/notifications`);
 await mia.click('.notice a[href="/moderation"]');
 await mia.locator('figure', { hasText: 'As it is now' }).getByText('Have a nice day.').waitFor();

@@ -121,7 +121,7 @@ await waitForUnread(ann, 1);
 await ann.goto(`${base}/notifications`);
 const posted = ann.locator('.notice', { hasText: 'look up' });
 const link = await posted.locator('a').getAttribute('href');
-const { items } = await ann.evaluate(async () => (await fetch('/v1/me/notifications')).json());
+const { items } = await ann.evaluate(async () => (await fetch('/v2/me/notifications')).json());
 const { notification } = items.find((it) => it.link === link);
 await second.close();
 const pushed = await push(ann, {
@@ -145,7 +145,7 @@ await posted.waitFor();
 await posted.locator('button').click();
 await ann.goto(`${base}/notifications/settings`);
 await ann.waitForSelector('.categories');
-await ann.waitForFunction(async () => (await (await fetch('/v1/me/notifications')).json()).items.length === 1);
+await ann.waitForFunction(async () => (await (await fetch('/v2/me/notifications')).json()).items.length === 1);
 
 // Preferences are kept, and the device goes with the session.
 await ann.click('[aria-label="New followers: Push"]');
@@ -155,7 +155,7 @@ await ann.waitForSelector('.categories');
 if (await ann.locator('.categories select').count()) throw new Error('mail is offered without an address');
 const isPushed = await ann.isChecked('[aria-label="New followers: Push"]');
 const devices = async () =>
-  (await ann.evaluate(async () => (await fetch('/v1/me/notifications/targets')).json())).targets;
+  (await ann.evaluate(async () => (await fetch('/v2/me/notifications/targets')).json())).items;
 const [device] = await devices();
 // The browser has another subscription: so does the server.
 await ann.evaluate(() => localStorage.removeItem('subscription-of-test'));

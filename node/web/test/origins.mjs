@@ -21,7 +21,7 @@ const use = async ([to, bearer]) => {
   const socket = new Promise((resolve) => {
     const opened = new WebSocket(`${to.replace('http', 'ws')}/connection/websocket`);
     // Without a token: only the cookie could say who it is.
-    opened.onopen = () => opened.send('{"id":1,"connect":{}}\n{"id":2,"rpc":{"method":"Me"}}');
+    opened.onopen = () => opened.send('{"id":1,"connect":{}}\n{"id":2,"rpc":{"method":"ReadOwnAccount"}}');
     opened.onmessage = ({ data }) => {
       const reply = data
         .split('\n')
@@ -32,9 +32,9 @@ const use = async ([to, bearer]) => {
     opened.onclose = () => resolve(null);
   });
   return {
-    read: await attempt('/v1/me', { headers: { authorization } }),
-    written: await attempt('/v1/me/feed', { method: 'POST', headers: post, body: '{"body":"hello"}' }),
-    byCookie: await attempt('/v1/me', { credentials: 'include' }),
+    read: await attempt('/v2/me', { headers: { authorization } }),
+    written: await attempt('/v2/posts', { method: 'POST', headers: post, body: '{"body":"hello"}' }),
+    byCookie: await attempt('/v2/me', { credentials: 'include' }),
     socket: await socket,
   };
 };

@@ -14,7 +14,7 @@ lark.on('pageerror', (error) => errors.push(error.message));
 const listed = (path, count) => until(async () => (await request(lark, 'GET', path)).items.length === count);
 
 await enter(wren, base, 'join', 'wren', 'correct horse');
-await request(wren, 'POST', '/me/feed', { body: 'the cranes are back' });
+await request(wren, 'POST', '/posts', { body: 'the cranes are back' });
 await enter(lark, base, 'join', 'lark', 'correct horse');
 await listed('/me/recommendations', 1);
 
@@ -24,7 +24,7 @@ await lark.locator('.recommended .post').evaluate((it) => it.scrollIntoView({ bl
 const reason = await lark.innerText('.recommended .why > span');
 await listed('/me/recommendations', 0);
 
-await request(wren, 'POST', '/me/feed', { body: 'and the geese' });
+await request(wren, 'POST', '/posts', { body: 'and the geese' });
 await listed('/me/recommendations', 1);
 await lark.click('[href="/for-you"]');
 await lark.click('.post:has-text("geese") [title="Not interested"]');

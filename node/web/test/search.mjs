@@ -16,12 +16,12 @@ const [POSTS, MESSAGES] = [22, 60];
 const [OPTION, MARK] = ['[role=option] > span', '.hits mark'];
 
 const [wren, lark] = await Promise.all([device('join', WREN, DESKTOP), device('join', LARK, PHONE)]);
-const post = (body, more) => request(lark, 'POST', '/me/feed', { body, ...more });
+const post = (body, more) => request(lark, 'POST', '/posts', { body, ...more });
 const times = (count, work) => Promise.all(Array.from({ length: count }, (_, at) => work(at)));
 
 /** Waits until the index has what a route is asked for. It does not fill the browser's cache. */
 async function indexed(path, isThere) {
-  const read = () => wren.evaluate((path) => fetch(`/v1${path}`, { cache: 'no-store' }).then((it) => it.json()), path);
+  const read = () => wren.evaluate((path) => fetch(`/v2${path}`, { cache: 'no-store' }).then((it) => it.json()), path);
   await until(async () => isThere(await read()));
 }
 const found = (q, count) =>
@@ -31,10 +31,10 @@ const found = (q, count) =>
 async function searchAs(handle, q) {
   const headers = { 'content-type': 'application/json', 'idempotency-key': crypto.randomUUID() };
   const body = JSON.stringify({ handle, password: 'correct horse' });
-  const registered = await fetch(`${base}/v1/accounts`, { method: 'POST', headers, body });
+  const registered = await fetch(`${base}/v2/accounts`, { method: 'POST', headers, body });
   assert.ok(registered.ok, await registered.clone().text());
   const authorization = `Bearer ${(await registered.json()).token}`;
-  const searched = await fetch(`${base}/v1/search?q=${encodeURIComponent(q)}`, { headers: { authorization } });
+  const searched = await fetch(`${base}/v2/search?q=${encodeURIComponent(q)}`, { headers: { authorization } });
   assert.ok(searched.ok, await searched.text());
 }
 
@@ -65,7 +65,7 @@ const conversation = await step('accounts write and search', async () => {
   await write('망원경을 가져오세요');
   await times(MESSAGES, (at) => write(`filler ${at}`));
   await Promise.all([found('heron', 2), found('plover', POSTS), found('망원경', 1), found('#두루미', 1)]);
-  await indexed('/suggestions?q=dkssudgk', (it) => it.suggestions?.length > 0);
+  await indexed('/suggestions?q=dkssudgk', (it) => it.items?.length > 0);
   return conversation;
 });
 
@@ -116,15 +116,15 @@ await step('only a picked suggestion enters the history, and can be removed', as
   await see(wren, '[aria-selected=true]', GREETING);
   await box.press('Enter');
   await wren.waitForURL(`${base}/search?q=${encodeURIComponent(GREETING)}`);
-  await indexed('/me/searches', (it) => it.searches.length > 0);
+  await indexed('/me/searches', (it) => it.items.length > 0);
   assert.deepEqual(
-    (await request(wren, 'GET', '/me/searches')).searches.map((it) => it.q),
+    (await request(wren, 'GET', '/me/searches')).items.map((it) => it.q),
     [GREETING],
   );
   await box.fill('');
   await wren.getByTitle('Remove from your searches').click();
   await wren.getByTitle('Remove from your searches').waitFor({ state: 'detached' });
-  assert.deepEqual((await request(wren, 'GET', '/me/searches')).searches, []);
+  assert.deepEqual((await request(wren, 'GET', '/me/searches')).items, []);
 });
 
 await step('Korean typed in the Latin layout is found', async () => {

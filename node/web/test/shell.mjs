@@ -52,11 +52,11 @@ await page.waitForSelector('.post.draft');
 await context.unroute('**');
 await context.setOffline(false);
 await page.waitForSelector('.post.draft', { state: 'detached' });
-const own = await request(page, 'GET', `/users/${(await request(page, 'GET', '/me')).user}/posts`);
+const own = await request(page, 'GET', `/posts?author=${(await request(page, 'GET', '/me')).user}`);
 assert.equal(JSON.stringify(own).match(/from the tunnel/g).length, 1);
 
 // A comment whose answer is lost is sent again after a reload, and is published once.
-const { post } = await request(page, 'POST', '/me/feed', { body: 'a question' });
+const { post } = await request(page, 'POST', '/posts', { body: 'a question' });
 await page.goto(`${base}/u/${lark}/${post}`);
 const published = [];
 let isLost = true;

@@ -21,10 +21,10 @@ async function submit(page, fields) {
 const [wren, lark] = [await open(), await open()];
 await enter(wren, base, 'join', 'wren', 'correct horse');
 const { user: author } = await request(wren, 'GET', '/me');
-await request(wren, 'PUT', '/me/profile', { display_name: 'Jenny Wren', is_locked: false });
-const publish = async (body, more) => (await request(wren, 'POST', '/me/feed', { body, ...more })).post;
+await request(wren, 'PATCH', '/me/profile', { display_name: 'Jenny Wren', is_locked: false });
+const publish = async (body, more) => (await request(wren, 'POST', '/posts', { body, ...more })).post;
 const post = await publish('a draft');
-await request(wren, 'PUT', `/me/posts/${post}`, { body: 'the cranes are back #birds' });
+await request(wren, 'PATCH', `/posts/${post}`, { body: 'the cranes are back #birds' });
 const comment = await publish('by the river', { reply_to: { author, post } });
 await publish('at dawn', { reply_to: { author, post: comment } });
 const closed = await publish('for followers', { visibility: 'followers' });
@@ -93,7 +93,7 @@ await see(wren, 'form.account');
 await request(lark, 'GET', '/me');
 
 const headers = { authorization: `Bearer ${operator}`, 'idempotency-key': crypto.randomUUID() };
-const made = await fetch(`${base}/v1/operator/accounts/skylark/reset-code`, { method: 'POST', headers });
+const made = await fetch(`${base}/v2/operator/accounts/skylark/reset-code`, { method: 'POST', headers });
 await wren.goto(`${base}/reset-code`);
 await submit(wren, { handle: 'skylark', code: (await made.json()).code, password: 'a third horse' });
 await see(wren, 'main [role=status]', 'Log in with it now');

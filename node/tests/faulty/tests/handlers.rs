@@ -13,6 +13,9 @@ use testkit::{folder, matching, wait_until};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_faulty");
 
+/// The file with settings that gives commands the secret.
+const CONFIG: &str = "operator.toml";
+
 /// `faulty dev` with one shard on all nodes. It restarts those that end.
 struct Cluster(DevCluster);
 
@@ -22,6 +25,8 @@ impl Cluster {
             command.args(["--shards", "1"]).envs(SMALL).env("ROOST_COPIES", nodes.to_string());
         });
         let mut dev = dev.unwrap();
+        let settings = format!("secret_file = '{}'", dev.folder.join("secret").display());
+        fs::write(dev.folder.join(CONFIG), settings).unwrap();
         wait_until("all nodes serve", || dev.poll().unwrap());
         Self(dev)
     }
@@ -31,7 +36,7 @@ impl Cluster {
         self.0.poll().unwrap();
         let mut command = Command::new(PROGRAM);
         command.arg("entities").args(words.split(' ')).args(["--to", &self.0.nodes["n1"].url]);
-        let output = command.arg("--secret-file").arg(self.0.folder.join("secret")).output();
+        let output = command.arg("--config").arg(self.0.folder.join(CONFIG)).output();
         let output = output.unwrap();
         let text = |bytes| String::from_utf8(bytes).unwrap().trim().to_owned();
         if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }

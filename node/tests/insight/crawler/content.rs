@@ -81,7 +81,7 @@ async fn a_long_page_is_one_document_and_outlasts_a_failed_revisit() {
     for query in ["finale", "boundary+finale"] {
         assert_eq!(found(&rig, &format!("{query}&matching=all"), 1).await, seeds[..1]);
     }
-    let answer = rig.send(ask("GET /v1/search?kind=page&q=finale")).await.json();
+    let answer = rig.send(ask("GET /v2/search?kind=page&q=finale")).await.json();
     assert_eq!(answer["items"][0]["snippet"][1]["text"], "finale");
     assert!(has(&listed(&rig, &crawl, 61, "reason").await["stays"], "status 500"));
 }

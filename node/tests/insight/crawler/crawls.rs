@@ -64,7 +64,7 @@ async fn a_site_is_read_as_it_asks() {
     assert_eq!(found(&rig, "%EA%B9%8C%EC%B9%98", 1).await, [format!("{}/korean", site.url)]);
     assert_eq!(operate(&rig, "DELETE", &crawl, Value::Null).await.status, 204);
     found(&rig, "magpie", 0).await;
-    until(&rig, &format!("{crawl}/hosts/127.0.61.1/pages"), |it| it["pages"] == json!([])).await;
+    until(&rig, &format!("{crawl}/hosts/127.0.61.1/pages"), |it| it["items"] == json!([])).await;
 }
 
 #[tokio::test]
@@ -178,10 +178,10 @@ async fn a_page_is_published_once_and_its_duplicate_not_at_all() {
     until(&rig, &crawl, |it| it["counts"]["revisits"].as_u64() >= Some(2)).await;
     let mut pages = Vec::new();
     for shard in 0..4 {
-        let request = ask(&format!("GET /v1/operator/shards/{shard}/events")).token(&rig.operator);
+        let request = ask(&format!("GET /v2/operator/shards/{shard}/events")).token(&rig.operator);
         let log = rig.send(request).await.json();
         for event in
-            log["events"].as_array().unwrap().iter().filter(|it| it["name"] == "crawls.fetched")
+            log["items"].as_array().unwrap().iter().filter(|it| it["name"] == "crawls.fetched")
         {
             let body: Value = serde_json::from_str(event["body"].as_str().unwrap()).unwrap();
             pages.push(json!([body["crawl"], body["url"], body["title"]]));

@@ -60,14 +60,14 @@ async fn hosts_that_never_answer_time_out_and_hold_up_no_other() {
     until(&rig, &crawl, |it| it["counts"]["stored"] == 1).await;
     assert!(silent.requests().len() <= 1, "its first request is still open");
     let are_late =
-        |it: &Value| (0..2).all(|at| has(&it["hosts"][at]["error"], "no response in time"));
+        |it: &Value| (0..2).all(|at| has(&it["items"][at]["error"], "no response in time"));
     until(&rig, &format!("{crawl}/hosts"), are_late).await;
 }
 
 pub(super) async fn with_bucket(rig: &Rig) -> User {
     let ann = rig.register("ann").await;
     let key =
-        rig.send(ask("POST /v1/me/access-keys").token(&ann.token).json(r#"{"label": "a"}"#)).await;
+        rig.send(ask("POST /v2/me/access-keys").token(&ann.token).json(r#"{"label": "a"}"#)).await;
     let (id, secret) = (key.field("access_key_id"), key.field("secret_access_key"));
     curl_signed("s3", [&id, &secret], &["-X", "PUT", &format!("{}/web", rig.url())]).await;
     ann
@@ -95,7 +95,7 @@ async fn a_crawl_pauses_while_the_owner_of_its_archive_is_suspended() {
     let moderate = async |action| {
         let action = json!({ "action": action, "subject": { "account": ann.id } }).to_string();
         let done =
-            rig.send(ask("POST /v1/moderation/actions").token(&rig.operator).json(action)).await;
+            rig.send(ask("POST /v2/moderation/actions").token(&rig.operator).json(action)).await;
         assert!(done.status < 300, "{done:?}");
     };
     moderate("suspend").await;
@@ -115,7 +115,7 @@ async fn a_crawl_pauses_when_the_owner_of_its_archive_is_deleted() {
     let ann = with_bucket(&rig).await;
     let (crawl, _) = archiving(&rig, &ann, 56).await;
     let deletion =
-        ask("POST /v1/me/deletion").token(&ann.token).json(r#"{"password": "correct horse"}"#);
+        ask("POST /v2/me/deletion").token(&ann.token).json(r#"{"password": "correct horse"}"#);
     assert_eq!(rig.send(deletion).await.status, 204);
     let paused = until(&rig, &crawl, |it| it["state"] == "paused").await;
     assert!(has(&paused["reason"], "owner of the archive is deleted"), "{paused}");

@@ -58,7 +58,7 @@ async fn traps_circles_and_endless_bodies_end() {
     }
     assert!(all["short"]["failed"].is_string() && inside.requests().is_empty());
     let refused = |it: &serde_json::Value| {
-        it["hosts"][1]["error"].as_str().is_some_and(|it| it.contains("private"))
+        it["items"][1]["error"].as_str().is_some_and(|it| it.contains("private"))
     };
     until(&rig, &format!("{crawl}/hosts"), refused).await;
 }

@@ -36,7 +36,7 @@ async fn sqlite_is_in_search_and_titles_bring_their_pages_first() {
     for name in names {
         let html = fs::read_to_string(format!("{root}/{name}")).unwrap();
         let title = html.split_once("<title>").unwrap().1.split_once('<').unwrap().0;
-        let line = format!("GET /v1/search?limit=1&q={}", title.replace(' ', "+"));
+        let line = format!("GET /v2/search?limit=1&q={}", title.replace(' ', "+"));
         let first = rig.send(ask(&line)).await.json()["items"][0]["page"]["url"].clone();
         if !first.as_str().is_some_and(|it| it.ends_with(&name)) {
             missed.push(format!("{title}: {first}"));
@@ -92,7 +92,7 @@ async fn search(rig: &Rig, words: &str) -> BTreeSet<String> {
     let query = words.bytes().map(|it| format!("%{it:02X}")).collect::<Vec<_>>().concat();
     let (mut urls, mut next) = (BTreeSet::new(), Some(String::new()));
     while let Some(cursor) = next {
-        let line = format!("GET /v1/search?kind=page&matching=all&q={query}{cursor}");
+        let line = format!("GET /v2/search?kind=page&matching=all&q={query}{cursor}");
         let answer = rig.send(ask(&line)).await.json();
         let items = answer["items"].as_array().into_iter().flatten();
         urls.extend(items.filter_map(|it| it["page"]["url"].as_str().map(str::to_owned)));

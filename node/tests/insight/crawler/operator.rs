@@ -18,7 +18,7 @@ pub(super) async fn crawler() -> Rig {
 }
 
 pub(super) async fn operate(rig: &Rig, method: &str, rest: &str, body: Value) -> Answer {
-    let request = ask(&format!("{method} /v1/operator/crawls{rest}")).token(&rig.operator);
+    let request = ask(&format!("{method} /v2/operator/crawls{rest}")).token(&rig.operator);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
 
@@ -58,7 +58,7 @@ pub(super) async fn listed(
     while let Some(from) = cursor {
         let path = format!("{crawl}/hosts/127.0.61.{host}/pages?limit=100&cursor={from}");
         let page = operate(rig, "GET", &path, Value::Null).await.json();
-        for it in page["pages"].as_array().expect("it is a list") {
+        for it in page["items"].as_array().expect("it is a list") {
             let path =
                 it["url"].as_str().and_then(|it| it.splitn(4, '/').nth(3)).expect("it is a URL");
             all.insert(path.to_owned(), it[field].clone());
@@ -71,7 +71,7 @@ pub(super) async fn listed(
 /// The URLs that a visitor finds, once they are as many as expected.
 pub(super) async fn found(rig: &Rig, query: &str, count: usize) -> Vec<String> {
     testkit::until(&format!("{query} finds {count} pages"), async || {
-        let answer = rig.send(ask(&format!("GET /v1/search?kind=page&q={query}"))).await.json();
+        let answer = rig.send(ask(&format!("GET /v2/search?kind=page&q={query}"))).await.json();
         let items = answer["items"].as_array().into_iter().flatten();
         let urls: Vec<_> =
             items.filter_map(|it| it["page"]["url"].as_str().map(str::to_owned)).collect();

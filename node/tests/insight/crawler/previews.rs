@@ -13,7 +13,7 @@ use testkit::{Site, curl, folder, matching, until};
 use super::operator::crawler;
 
 async fn preview(rig: &Rig, token: &str, url: &str) -> Answer {
-    let request = ask("POST /v1/previews").token(token).json(json!({ "url": url }).to_string());
+    let request = ask("POST /v2/previews").token(token).json(json!({ "url": url }).to_string());
     until(&format!("{url} is fetched"), async || {
         matching(rig.send(request.clone()).await, |it| it.field("state") != "fetching")
     })
@@ -38,7 +38,7 @@ async fn a_link_is_fetched_once_and_its_picture_served_by_the_node() {
     });
     let (rig, url) = (crawler().await, format!("{}/short", site.url));
     let (ann, show) =
-        (rig.register("ann").await.token, || ask(&format!("GET /v1/previews?url={url}")));
+        (rig.register("ann").await.token, || ask(&format!("GET /v2/previews?url={url}")));
     assert_eq!(rig.send(show()).await.code(), "preview_unknown");
     let shown = preview(&rig, &ann, &url).await;
     assert_eq!((&*shown.field("title"), &*shown.field("description")), ("까치 & co", "A <b>bird"));
@@ -58,13 +58,13 @@ async fn a_link_is_fetched_once_and_its_picture_served_by_the_node() {
     let has_picture =
         async || ask_entity(&rig.client, &guessed, &ReadPreviewPicture {}).await.unwrap().is_ok();
     until("it is fetched", has_picture).await;
-    let guess = rig.send(ask(&format!("GET /v1/previews/{guessed}/picture"))).await;
+    let guess = rig.send(ask(&format!("GET /v2/previews/{guessed}/picture"))).await;
     assert_eq!(guess.code(), "preview_unknown");
 
     // Others learn nothing of it. Those who know the same context share one.
     let ben = rig.register("ben").await.token;
-    let within = |context| ask(&format!("GET /v1/previews?url={url}&context={context}"));
-    let fetch = ask("POST /v1/previews").json(json!({ "url": url, "context": "a" }).to_string());
+    let within = |context| ask(&format!("GET /v2/previews?url={url}&context={context}"));
+    let fetch = ask("POST /v2/previews").json(json!({ "url": url, "context": "a" }).to_string());
     assert_eq!(rig.send(fetch.token(&ann)).await.status, 200);
     for request in [show(), show().token(&ben), within("b")] {
         assert_eq!(rig.send(request).await.code(), "preview_unknown");

@@ -49,7 +49,7 @@ async fn the_pages_equal_those_of_wget_and_reach_search_and_the_archive() {
     let rig = crawler().await;
     let ann = rig.register("ann").await;
     let key = rig
-        .send(ask("POST /v1/me/access-keys").token(&ann.token).json(r#"{"label": "web"}"#))
+        .send(ask("POST /v2/me/access-keys").token(&ann.token).json(r#"{"label": "web"}"#))
         .await;
     let key = [key.field("access_key_id"), key.field("secret_access_key")];
     let s3 = async |path: &str, options: &[&str]| {

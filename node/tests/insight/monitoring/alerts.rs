@@ -22,7 +22,7 @@ fn always(severity: &str) -> Value {
 async fn until_last_of(rig: &Rig, count: usize, notified: &[&str]) -> Value {
     let fits =
         |it: &[Value]| it.len() == count && it[count - 1]["alert"]["notified"] == json!(notified);
-    until(rig, "alerts", |it| fits(items(&it["alerts"]))).await
+    until(rig, "alerts", |it| fits(items(&it["items"]))).await
 }
 
 #[tokio::test]
@@ -34,7 +34,7 @@ async fn a_counter_fires_and_resolves_and_a_failed_notification_is_repeated() {
     assert_eq!(stored, json!({ "stored_on": ["n1"] }));
     let metric = json!({
         "name": "roost_requests_total",
-        "matchers": { "route": "Register", "status": "2.." },
+        "matchers": { "route": "RegisterAccount", "status": "2.." },
         "increase_seconds": 3_600,
         "aggregate": "sum",
         "by": ["route"],
@@ -56,7 +56,7 @@ async fn a_counter_fires_and_resolves_and_a_failed_notification_is_repeated() {
     }
     let firing: Value = serde_json::from_slice(&first.body).unwrap();
     let cluster = eager().cluster;
-    let labels = json!({ "alertname": "SignUps", "cluster": cluster, "route": "Register", "severity": "warning" });
+    let labels = json!({ "alertname": "SignUps", "cluster": cluster, "route": "RegisterAccount", "severity": "warning" });
     assert_eq!((&firing["status"], &firing["commonLabels"]), (&json!("firing"), &labels));
     assert_eq!(
         firing["alerts"][0]["annotations"],
@@ -92,8 +92,8 @@ async fn log_lines_of_another_program_make_an_alert() {
     });
     let request = ask("POST /v1/logs").json(json!({ "resourceLogs": batches }).to_string());
     assert_eq!(rig.send(request.token(&rig.operator)).await.status, 200);
-    let all = until(&rig, "alerts", |it| it["alerts"][0]["alert"]["state"] == "firing").await;
-    assert_eq!(all["alerts"][0]["alert"]["value"], 2.0);
+    let all = until(&rig, "alerts", |it| it["items"][0]["alert"]["state"] == "firing").await;
+    assert_eq!(all["items"][0]["alert"]["value"], 2.0);
 }
 
 #[tokio::test]
@@ -112,7 +112,7 @@ async fn an_expired_certificate_and_a_failed_order_make_alerts() {
     ] {
         let fits =
             |it: &Value| words.iter().all(|word| it.to_string().contains(&format!("\"{word}\"")));
-        until(&rig, "alerts", |it| items(&it["alerts"]).iter().any(fits)).await;
+        until(&rig, "alerts", |it| items(&it["items"]).iter().any(fits)).await;
     }
 }
 
@@ -131,7 +131,7 @@ async fn silenced_and_minor_alerts_are_not_sent() {
     }
     let all = until_last_of(&rig, 3, &["hook"]).await;
     let shown =
-        items(&all["alerts"]).iter().map(|it| json!([it["alert"]["state"], it["silenced_by"]]));
+        items(&all["items"]).iter().map(|it| json!([it["alert"]["state"], it["silenced_by"]]));
     assert_eq!(
         shown.collect::<Value>(),
         json!([["firing", []], ["firing", ["known"]], ["firing", []]])
@@ -160,7 +160,7 @@ async fn a_replaced_receiver_and_a_higher_severity_are_told() {
         done(&rig, line, body).await;
         let told = hook.next_json().await;
         assert_eq!([&told["status"], &told["commonLabels"]["severity"]], ["firing", severity]);
-        until(&rig, "alerts", |it| it["alerts"][0]["alert"]["notified"][0] == "hook").await;
+        until(&rig, "alerts", |it| it["items"][0]["alert"]["notified"][0] == "hook").await;
     }
 }
 
@@ -181,7 +181,7 @@ async fn alerts_are_sent_by_mail_and_push() {
         .with("notifications", "root_cert_file", push.root());
     let rig = Rig::start(&config).await;
     // Any point of the curve will do as the key of a browser.
-    let key = rig.send(ask("GET /v1/notifications/web-push-key")).await.field("key");
+    let key = rig.send(ask("GET /v2/notifications/web-push-key")).await.field("key");
     let browser =
         json!({ "endpoint": push.sink.url() + "/a", "p256dh": key, "auth": "A".repeat(22) });
     done(&rig, "PUT alert-receivers/push", json!({ "address": { "web_push": browser } })).await;
@@ -225,7 +225,7 @@ async fn a_receiver_can_be_tested() {
     let (rig, mut hook) = Webhook::with_node().await;
     let test = || operate(&rig, "POST alert-receivers/hook/test", Value::Null);
     let keyed = |key| {
-        rig.send(ask("POST /v1/operator/alert-receivers/hook/test").token(&rig.operator).key(key))
+        rig.send(ask("POST /v2/operator/alert-receivers/hook/test").token(&rig.operator).key(key))
     };
     assert_eq!(keyed("a").await.code(), "not_found");
     done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.sink.url() })).await;
@@ -262,7 +262,7 @@ async fn a_built_in_rule_is_replaced_and_restored() {
     let rig = rig().await;
     let read = async || {
         let all = done(&rig, "GET alert-rules", Value::Null).await;
-        items(&all["rules"]).iter().find(|it| it["name"] == "NodeDown").cloned().unwrap()
+        items(&all["items"]).iter().find(|it| it["name"] == "NodeDown").cloned().unwrap()
     };
     let built_in = read().await;
     let mut rule = built_in["rule"].clone();

@@ -67,7 +67,7 @@ pub(super) fn eager() -> Config {
 
 /// Sends a request such as `GET alerts`.
 pub(super) async fn operate(rig: &Rig, line: &str, body: Value) -> Answer {
-    let request = ask(&line.replacen(' ', " /v1/operator/", 1)).token(&rig.operator);
+    let request = ask(&line.replacen(' ', " /v2/operator/", 1)).token(&rig.operator);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
 

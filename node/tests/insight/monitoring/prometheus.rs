@@ -38,7 +38,7 @@ fn read(name: &str) -> String {
 async fn the_file_and_the_manual_have_the_built_in_rules() {
     let all = done(&rig().await, "GET alert-rules", Value::Null).await;
     let (mut lines, manual) = (Vec::new(), read("../../../../docs/alerts.md"));
-    for it in items(&all["rules"]) {
+    for it in items(&all["items"]) {
         let (name, rule) = (it["name"].as_str().expect("a name"), &it["rule"]);
         lines.extend([
             format!("      - alert: {name}\n"),

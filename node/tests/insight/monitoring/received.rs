@@ -37,7 +37,7 @@ async fn metrics_of_an_sdk_reach_charts_and_rules() {
         done(&rig, &format!("PUT alert-rules/{name}"), rule).await;
         let fits =
             |it: &&Value| it["alert"]["rule"] == name && it["alert"]["value"] == json!(value);
-        until(&rig, "alerts", |it| items(&it["alerts"]).iter().filter(fits).count() == 2).await;
+        until(&rig, "alerts", |it| items(&it["items"]).iter().filter(fits).count() == 2).await;
     }
 }
 

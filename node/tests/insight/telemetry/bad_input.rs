@@ -30,7 +30,7 @@ async fn bad_batches_are_refused_and_store_nothing() {
             code
         );
     }
-    assert_eq!(get(&rig, "logs").await.json()["records"], json!([]));
+    assert_eq!(get(&rig, "logs").await.json()["items"], json!([]));
     for query in
         ["limit=0", "level=loud", "text=%21", "trace=xyz", "cursor=1", "fields=a", "since=now"]
     {
@@ -55,7 +55,7 @@ async fn odd_records_are_cut_or_counted_as_rejected() {
     let listed = get(&rig, "jaeger/api/services/shop/operations").await.json();
     assert!((1_900..=2_000).contains(&listed["total"].as_u64().unwrap()), "{}", listed["total"]);
     assert_eq!(
-        each(&get(&rig, "traces?text=4999&service=shop").await.json()["records"], "text"),
+        each(&get(&rig, "traces?text=4999&service=shop").await.json()["items"], "text"),
         ["GET /users/4999"]
     );
 
@@ -68,7 +68,7 @@ async fn odd_records_are_cut_or_counted_as_rejected() {
         line(&format!("with {}", rig.operator))
     ]);
     assert_eq!(export(&rig, "logs", &lines).await.status, 200);
-    let texts = each(&get(&rig, "logs").await.json()["records"], "text");
+    let texts = each(&get(&rig, "logs").await.json()["items"], "text");
     assert_eq!(texts[..2], ["with [redacted]", markup]);
     assert_eq!(texts[2].as_str().unwrap().len(), 32 * 1024 + '…'.len_utf8());
 }
@@ -82,7 +82,7 @@ async fn the_ingest_token_only_sends_and_accounts_do_nothing() {
         let sent = rig.send(ask("POST /v1/traces").token(token).json("{}")).await;
         assert_eq!(sent.status, if may_send { 200 } else { 401 }, "{sent:?}");
         for path in ["logs", "traces", "traces/1", "service-map", "jaeger/api/services"] {
-            let read = rig.send(ask(&format!("GET /v1/operator/{path}")).token(token)).await;
+            let read = rig.send(ask(&format!("GET /v2/operator/{path}")).token(token)).await;
             assert!(["token_invalid", "not_found"].contains(&&*read.code()), "{read:?}");
         }
     }
@@ -102,5 +102,5 @@ async fn what_the_disk_does_not_take_is_refused_and_counted() {
     );
     std::fs::remove_file(in_the_way).unwrap();
     export(&rig, "logs", &json!([line("three")])).await;
-    assert_eq!(each(&get(&rig, "logs").await.json()["records"], "text"), ["three"]);
+    assert_eq!(each(&get(&rig, "logs").await.json()["items"], "text"), ["three"]);
 }

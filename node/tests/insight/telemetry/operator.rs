@@ -4,7 +4,7 @@ use rig::{Answer, Rig, ask};
 use serde_json::{Value, json};
 
 pub(super) async fn get(rig: &Rig, path: &str) -> Answer {
-    rig.send(ask(&format!("GET /v1/operator/{path}")).token(&rig.operator)).await
+    rig.send(ask(&format!("GET /v2/operator/{path}")).token(&rig.operator)).await
 }
 
 /// One field of all items of a list.

@@ -93,7 +93,7 @@ async fn a_receiver_that_was_away_gets_everything() {
         export(&rig, "logs", &json!(texts.map(|it| line(&format!("{it:3000}"))))).await;
     }
     let mut expected = BTreeSet::from([
-        "roost POST /v1/accounts",
+        "roost POST /v2/accounts",
         "roost commit",
         "shop first",
         "poisoned",
@@ -129,9 +129,9 @@ async fn a_real_collector_passes_the_export_on_to_another_cluster() {
     let lines = (0..1_000).map(|it| line(&format!("{it:1500}")));
     export(&first, "logs", &lines.collect::<Value>()).await;
     for (path, count) in
-        [("logs?service=shop&limit=1000", 1_000), ("traces?name=POST+/v1/accounts", 1)]
+        [("logs?service=shop&limit=1000", 1_000), ("traces?name=POST+/v2/accounts", 1)]
     {
-        let is_whole = |it: &Value| each(&it["records"], "text").len() == count;
+        let is_whole = |it: &Value| each(&it["items"], "text").len() == count;
         until(path, async || matching(get(&last, path).await.json(), is_whole)).await;
     }
 }

@@ -15,7 +15,7 @@ async fn logs_are_searched_in_pages_and_followed() {
     lines[1]["attributes"] = json!([attribute("shelf", "a b")]);
     assert_eq!(export(&rig, "logs", &lines.into()).await.text(), "{}");
     let orders = |page: &Value| -> String {
-        each(&page["records"], "text").iter().map(|it| &it.as_str().unwrap()[6..7]).collect()
+        each(&page["items"], "text").iter().map(|it| &it.as_str().unwrap()[6..7]).collect()
     };
     let cases = [
         ("text=SHIPPED+%EC%A3%BC%EB%AC%B8", "43210"),
@@ -50,14 +50,14 @@ async fn logs_are_searched_in_pages_and_followed() {
 async fn a_failed_request_is_kept_without_sampling_and_found_by_its_id() {
     let rig = Rig::start(&quick().with("telemetry", "traces_per_second", 0)).await;
     let ann = rig.register("ann").await;
-    let fine = rig.send(ask("GET /v1/me").token(&ann.token)).await;
-    let failed = rig.send(ask("POST /v1/test/break").token(&ann.token)).await;
+    let fine = rig.send(ask("GET /v2/me").token(&ann.token)).await;
+    let failed = rig.send(ask("POST /v2/test/break").token(&ann.token)).await;
     assert_eq!((fine.status, failed.status), (200, 500), "{failed:?}");
     let path = |answer: &rig::Answer| format!("traces/{}", answer.header("x-request-id").unwrap());
     assert_eq!(get(&rig, &path(&fine)).await.code(), "not_found");
     let spans = get(&rig, &path(&failed)).await.json()["spans"].take();
     assert_eq!(each(&spans, "level"), ["error", "error"], "{spans}");
-    assert_eq!(each(&spans, "text"), ["POST /v1/test/break", "test.probe.Break"]);
+    assert_eq!(each(&spans, "text"), ["POST /v2/test/break", "test.probe.Break"]);
     assert_eq!(spans[1]["parent"], spans[0]["span"]);
 }
 
@@ -67,11 +67,11 @@ async fn a_trace_is_found_at_once_while_others_search() {
     let ann = rig.register("ann").await;
     let search = async || {
         for _ in 0..100 {
-            let answer = rig.send(ask("GET /v1/me").token(&ann.token)).await;
+            let answer = rig.send(ask("GET /v2/me").token(&ann.token)).await;
             let path = format!("traces/{}", answer.header("x-request-id").unwrap());
             let trace = get(&rig, &path).await;
             assert_eq!(trace.status, 200, "{trace:?}");
-            assert!(each(&trace.json()["spans"], "text").contains(&json!("GET /v1/me")));
+            assert!(each(&trace.json()["spans"], "text").contains(&json!("GET /v2/me")));
         }
     };
     tokio::join!(search(), search(), search());
@@ -159,7 +159,7 @@ async fn version_3_of_jaegers_api_searches_and_summarises() {
 async fn the_console_leads_from_a_request_id_to_its_cause() {
     let rig = rig().await;
     let (ann, markup) = (rig.register("ann").await, "markup <img src=x onerror=undefined()>");
-    let failed = rig.send(ask("POST /v1/test/break").token(&ann.token)).await;
+    let failed = rig.send(ask("POST /v2/test/break").token(&ann.token)).await;
     export(&rig, "logs", &json!([line(markup)])).await;
     let arguments = [&rig.url(), &rig.operator, failed.header("x-request-id").unwrap()];
     let Some(found) = browse("traces.mjs", &arguments).await else { return };
@@ -188,7 +188,7 @@ async fn words_are_found_after_colours_and_line_breaks() {
     let map = json!({ "body": { "kvlistValue": { "values": [attribute("a", "one\nteapot")] } } });
     export(&rig, "logs", &json!([map, line("\u{1b}[33mteapot\u{1b}[0m")])).await;
     let found = get(&rig, "logs?text=teapot").await.json();
-    assert_eq!(each(&found["records"], "text"), ["teapot", r#"{"a":"one\nteapot"}"#]);
+    assert_eq!(each(&found["items"], "text"), ["teapot", r#"{"a":"one\nteapot"}"#]);
 }
 
 #[tokio::test]
@@ -203,9 +203,9 @@ async fn polling_by_operators_has_no_span_and_a_long_poll_spans_its_wait() {
     let (ann, polled) = (rig.register("ann").await, get(&rig, "flags").await);
     assert_eq!((polled.status, get(&rig, &path(&polled)).await.status), (200, 404));
 
-    let cursor = rig.send(ask("GET /v1/drive/entries").token(&ann.token)).await.field("changes");
-    let poll = ask(&format!("GET /v1/drive/changes?cursor={cursor}&wait_seconds=1"));
+    let cursor = rig.send(ask("GET /v2/drive/entries").token(&ann.token)).await.field("changes");
+    let poll = ask(&format!("GET /v2/drive/changes?cursor={cursor}&wait_seconds=1"));
     let trace = get(&rig, &path(&rig.send(poll.token(&ann.token)).await)).await.json();
-    assert_eq!(trace["spans"][0]["text"], "GET /v1/drive/changes", "{trace}");
+    assert_eq!(trace["spans"][0]["text"], "GET /v2/drive/changes", "{trace}");
     assert!(trace["spans"][0]["duration_us"].as_u64() >= Some(1_000_000), "{trace}");
 }

@@ -204,7 +204,7 @@ mod transport {
             ("https://[::1]:80", Some("https://[::1]:80")),
             ("localhost:8080", None),
             ("ftp://localhost", None),
-            ("http://localhost/v1", None),
+            ("http://localhost/v2", None),
             ("http://localhost/?a", None),
             ("http://ann@localhost", None),
             ("", None),
@@ -218,7 +218,7 @@ mod transport {
     fn a_name_leads_to_no_other_route() {
         let transport = Transport::new(&["http://localhost".to_owned()], "").unwrap();
         let is_taken =
-            |name| transport.request(0, Method::DELETE, &format!("/v1/a/keys/{name}")).is_ok();
+            |name| transport.request(0, Method::DELETE, &format!("/v2/a/keys/{name}")).is_ok();
         assert!(["a.b", "a%20b", "a?path=/../b"].into_iter().all(is_taken));
         assert!(!["..", ".", "%2E.", "../b", "..\\b", "a#b", ".\t."].into_iter().any(is_taken));
     }

@@ -130,7 +130,7 @@ mod requests {
         let cases = [
             (Method::GET, "/photos/a.jpg", Some(signed("s3")), true),
             (Method::POST, "/", Some(signed("sqs")), false),
-            (Method::GET, "/v1/me", Some("Bearer roost_a".to_owned()), false),
+            (Method::GET, "/v2/me", Some("Bearer roost_a".to_owned()), false),
             (
                 Method::GET,
                 "/photos/a?X-Amz-Credential=a%2F20260131%2Fb%2Fs3%2Faws4_request&c=d",

@@ -49,7 +49,7 @@ await page.evaluate(() => void posthog.capture('on leaving'));
 await page.goto('about:blank');
 const query = { method: 'POST', headers: { authorization: `Bearer ${operator}`, 'content-type': 'application/json' } };
 const body = JSON.stringify({ sql: "SELECT 1 FROM events WHERE event = 'on leaving'" });
-await until(async () => (await (await fetch(`${url}/v1/operator/sql`, { ...query, body })).json()).rows.length);
+await until(async () => (await (await fetch(`${url}/v2/operator/sql`, { ...query, body })).json()).rows.length);
 await browser.close();
 site.close();
 console.log(JSON.stringify([first.status(), second.status()]));

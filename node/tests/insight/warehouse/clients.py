@@ -24,7 +24,7 @@ def note(error, _events):
 
 def operate(path, body=None):
     headers = {"Authorization": f"Bearer {operator}", "Content-Type": "application/json"}
-    request = urllib.request.Request(f"{url}/v1/operator/{path}", body and json.dumps(body).encode(), headers)
+    request = urllib.request.Request(f"{url}/v2/operator/{path}", body and json.dumps(body).encode(), headers)
     return urllib.request.urlopen(request).read()
 
 

@@ -35,7 +35,7 @@ fn text(value: &Value) -> String {
 
 impl Site {
     async fn send(&self, user: &User, line: &str, body: Value) -> Value {
-        let request = ask(&line.replacen(' ', " /v1/", 1)).token(&user.token);
+        let request = ask(&line.replacen(' ', " /v2/", 1)).token(&user.token);
         let request = if body.is_null() { request } else { request.json(body.to_string()) };
         let answer = self.lake.rig.send(request).await;
         assert!(answer.status < 300, "{line}: {answer:?}");
@@ -87,7 +87,7 @@ impl Site {
         let poll = json!({ "question": TEXT, "choices": [TEXT, "no"], "lasting_seconds": 600 });
         let poll = text(&self.send(ann, "POST polls", poll).await["poll"]);
         self.send(ann, &format!("GET search?q={MARKER}missing"), NONE).await;
-        for line in ["PUT /v1/drive/content?path=/", "POST /files/upload?name="] {
+        for line in ["PUT /v2/drive/content?path=/", "POST /files/upload?name="] {
             let upload = ask(&format!("{line}{MARKER}.txt")).token(&ann.token).bytes(TEXT);
             assert_eq!(rig.send(upload).await.status, 201, "{line}");
         }
@@ -122,6 +122,10 @@ impl Site {
         }
         paths.retain(|it| !it.ends_with("openapi.json") && !it.ends_with("/search"));
         paths.extend(["/v2/search?q=walrus", "/v2/suggestions?q=zz"].map(str::to_owned));
+        for author in [&self.ann.id, &self.ben.id] {
+            let filters = ["posts", "comments", "pinned"];
+            paths.extend(filters.map(|it| format!("/v2/posts?author={author}&filter={it}")));
+        }
         paths
     }
 
@@ -162,13 +166,13 @@ impl Site {
     async fn count_events(&self, words: &[&str]) -> usize {
         let mut events = Vec::new();
         for shard in 0..4 {
-            let mut after = json!(0);
-            while !after.is_null() {
-                let line = format!("GET shards/{shard}/events?after={after}");
+            let mut cursor = json!(0);
+            while !cursor.is_null() {
+                let line = format!("GET shards/{shard}/events?cursor={cursor}");
                 let mut page = self.lake.operate(&line, NONE).await.json();
-                let items = page["events"].as_array().expect("a list");
+                let items = page["items"].as_array().expect("a list");
                 events.extend(items.iter().map(Value::to_string));
-                after = page["next"].take();
+                cursor = page["next"].take();
             }
         }
         events.iter().filter(|it| words.iter().all(|word| it.contains(word))).count()

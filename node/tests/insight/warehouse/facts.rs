@@ -303,7 +303,7 @@ async fn fill(lake: &Lake, calendar: Calendar) -> Vec<Fact> {
 /// The built-in reports by name.
 async fn built_in(lake: &Lake) -> BTreeMap<String, Value> {
     let listed = lake.operate("GET reports", Value::Null).await.json();
-    let reports = listed["reports"].as_array().into_iter().flatten().map(|it| &it["report"]);
+    let reports = listed["items"].as_array().into_iter().flatten().map(|it| &it["report"]);
     let reports: BTreeMap<_, _> =
         reports.filter_map(|it| Some((it["name"].as_str()?.to_owned(), it.clone()))).collect();
     assert_eq!(reports.len(), 10);

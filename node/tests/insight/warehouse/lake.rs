@@ -49,7 +49,7 @@ impl Lake {
     }
 
     pub(super) async fn operate(&self, line: &str, body: Value) -> Answer {
-        let request = ask(&line.replacen(' ', " /v1/operator/", 1)).token(&self.rig.operator);
+        let request = ask(&line.replacen(' ', " /v2/operator/", 1)).token(&self.rig.operator);
         self.rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
     }
 

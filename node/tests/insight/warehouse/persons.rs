@@ -32,7 +32,7 @@ async fn linked_ids_are_one_person_whose_erasure_leaves_the_others() {
     lake.until_rows(sql, json!([["guest", 1], [ann.id, 3], ["ben", 6]])).await;
 
     let password = json!({ "password": "correct horse" }).to_string();
-    lake.rig.send(ask("POST /v1/me/deletion").token(&ann.token).json(password)).await;
+    lake.rig.send(ask("POST /v2/me/deletion").token(&ann.token).json(password)).await;
     lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
     lake.upkeep().await;
     // Anyone could have made the link, so it takes the operator to erase the customer.
@@ -84,7 +84,7 @@ async fn an_identified_id_is_neither_merged_nor_erased_with_another_person() {
     lake.until_rows(sql, json!([[ann.id, 2], ["ben", 2], ["cho", 1], ["dan", 1]])).await;
 
     let password = json!({ "password": "correct horse" }).to_string();
-    lake.rig.send(ask("POST /v1/me/deletion").token(&ann.token).json(password)).await;
+    lake.rig.send(ask("POST /v2/me/deletion").token(&ann.token).json(password)).await;
     lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
     lake.upkeep().await;
     assert_eq!(lake.rows(sql).await, json!([["ben", 2], ["cho", 1], ["dan", 1], ["eve", 1]]));

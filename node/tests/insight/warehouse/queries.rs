@@ -57,8 +57,8 @@ async fn sql_reaches_no_other_file_and_ends_at_its_limits() {
         );
     }
     for request in [
-        ask("POST /v1/operator/sql").json(sql.to_string()),
-        ask("GET /v1/operator/reports/funnel/results"),
+        ask("POST /v2/operator/sql").json(sql.to_string()),
+        ask("GET /v2/operator/reports/funnel/results"),
     ] {
         assert_eq!(lake.rig.send(request.token(&lake.owner.token)).await.code(), "not_found");
     }

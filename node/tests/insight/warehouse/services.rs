@@ -17,7 +17,7 @@ async fn send(lake: &Lake, user: &User, line: &str, body: Value) -> Value {
 
 /// Searches until the indexes are current: a partial answer does not count as a miss.
 async fn search(lake: &Lake, user: &User, query: &str) {
-    let line = format!("GET /v1/search?{query}");
+    let line = format!("GET /v2/search?{query}");
     let is_whole = async || send(lake, user, &line, Value::Null).await["is_partial"] == false;
     until(&format!("{query} is answered in full"), is_whole).await;
 }
@@ -44,21 +44,21 @@ const SNAPSHOTS: &str = "SELECT
 async fn act(lake: &Lake) -> (User, User, Value) {
     let (ann, ben) = (lake.rig.register("ann").await, lake.rig.register("ben").await);
     for (follower, user) in [(&ann, &ben), (&ben, &ann), (&ann, &lake.owner)] {
-        send(lake, follower, &format!("PUT /v1/me/following/{}", user.id), Value::Null).await;
+        send(lake, follower, &format!("PUT /v2/me/following/{}", user.id), Value::Null).await;
     }
     let post =
-        send(lake, &ben, "POST /v1/me/feed", json!({ "body": "whisper" })).await["post"].take();
-    send(lake, &ann, "POST /v1/me/feed", json!({ "body": "whisper!", "visibility": "followers" }))
+        send(lake, &ben, "POST /v2/posts", json!({ "body": "whisper" })).await["post"].take();
+    send(lake, &ann, "POST /v2/posts", json!({ "body": "whisper!", "visibility": "followers" }))
         .await;
     let reaction =
-        format!("/v1/users/{}/posts/{}/reactions/like", ben.id, post.as_str().expect("a text"));
+        format!("/v2/users/{}/posts/{}/reactions/like", ben.id, post.as_str().expect("a text"));
     for method in ["PUT", "DELETE", "PUT"] {
         send(lake, &ann, &format!("{method} {reaction}"), Value::Null).await;
     }
     search(lake, &ann, "q=xylophone").await;
     search(lake, &ann, "kind=message&q=whisperer").await;
     search(lake, &ben, "q=zither").await;
-    let link = send(lake, &ann, "POST /v1/me/links", json!({ "url": "https://example.org" })).await;
+    let link = send(lake, &ann, "POST /v2/me/links", json!({ "url": "https://example.org" })).await;
     send(lake, &ben, &format!("GET {}", link["path"].as_str().expect("it is a text")), Value::Null)
         .await;
     lake.capture(&[
@@ -86,7 +86,7 @@ async fn check_events(lake: &Lake, [ann, ben]: [&User; 2], post: Value) {
     )
     .await;
     lake.until_rows(
-        "SELECT COUNT(*) > 0 FROM events WHERE properties LIKE '%Publish%'",
+        "SELECT COUNT(*) > 0 FROM events WHERE properties LIKE '%CreatePost%'",
         json!([["true"]]),
     )
     .await;
@@ -123,7 +123,7 @@ async fn services_fill_the_warehouse_and_deleted_accounts_leave_it() {
     .await;
     assert_eq!(total(&lake, "payers", 2).await, 2);
 
-    send(&lake, &ben, "POST /v1/me/deletion", json!({ "password": "correct horse" })).await;
+    send(&lake, &ben, "POST /v2/me/deletion", json!({ "password": "correct horse" })).await;
     lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
     lake.upkeep().await;
     lake.capture(&[event("3", "paid", &ben.id, &lake.ago(3))]).await;
@@ -190,11 +190,11 @@ async fn handles_of_deleted_accounts_leave_results_whose_snapshots_are_gone() {
         let copy = ["-X", "PUT", "-H", &format!("x-amz-copy-source: {from}"), &url];
         curl_signed("s3", [&*lake.owner.token; 2], &copy).await;
     }
-    send(&lake, &leaving[0], "PUT /v1/me/handle", json!({ "handle": "benjamin" })).await;
+    send(&lake, &leaving[0], "PUT /v2/me/handle", json!({ "handle": "benjamin" })).await;
     lake.upkeep().await;
 
     for user in &leaving {
-        send(&lake, user, "POST /v1/me/deletion", json!({ "password": "correct horse" })).await;
+        send(&lake, user, "POST /v2/me/deletion", json!({ "password": "correct horse" })).await;
     }
     lake.until("warehouse", |it| it["erasures"]["wanted"] == 2).await;
     lake.upkeep().await;
@@ -219,9 +219,9 @@ async fn a_warehouse_gets_an_owner_that_cannot_log_in_and_keeps_it() {
         owners.push(view["settings"]["owner"].as_str().unwrap().to_owned());
     }
     assert!(owners.iter().all(|it| *it == owners[0] && *it != lake.owner.id), "{owners:?}");
-    let profile = lake.rig.send(ask(&format!("GET /v1/users/{}", owners[0]))).await.json();
+    let profile = lake.rig.send(ask(&format!("GET /v2/users/{}", owners[0]))).await.json();
     let guess = json!({ "handle": profile["handle"], "password": "correct horse" });
-    assert_eq!(lake.rig.send(ask("POST /v1/sessions").json(guess.to_string())).await.status, 401);
+    assert_eq!(lake.rig.send(ask("POST /v2/sessions").json(guess.to_string())).await.status, 401);
 }
 
 #[tokio::test]

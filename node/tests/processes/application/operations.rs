@@ -13,9 +13,9 @@ fn an_application_is_drained_backed_up_and_restored() {
     machines.start("ab");
     assert_eq!([join('a', "guest-ann"), join('b', "guest-bob")], ["x", "o"]);
 
-    wait_until("b is drained", || machines.roost("drain b"));
+    wait_until("b is drained", || machines.roost("nodes drain b"));
     assert_eq!(machines.operator("nodes/b")["is_empty"], true);
-    machines.json(&format!("backup {}", machines.folder.join("target").display()));
+    machines.json(&format!("backups create {}", machines.folder.join("target").display()));
     machines.kill('a');
     machines.kill('b');
 

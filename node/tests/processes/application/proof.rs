@@ -10,12 +10,12 @@ use testkit::{TIMEOUT, matching, skip, variable, wait_until};
 
 use super::transcript;
 use crate::backup::restore::lose;
-use crate::machines::{Machines, curl, url};
+use crate::machines::{CONFIG, Machines, curl, url};
 use crate::manual::blocks_of;
 
 const PAGE: &str = "docs/first-actor.md";
 const NODES: [char; 3] = ['a', 'b', 'c'];
-const SET_PRICE: &str = r#"call stock tea SetPrice '{"price": 2.5}'"#;
+const SET_PRICE: &str = r#"entities call stock tea SetPrice '{"price": 2.5}'"#;
 
 /// Writes that must succeed in each state of the cluster.
 const WRITES_MIN: usize = 20;
@@ -64,7 +64,7 @@ fn a_project_finds_its_bug_survives_its_leader_and_adds_a_field() {
 
     let before = state(&machines);
     let target = machines.folder.join("backups").display().to_string();
-    wait_until("a backup is made", || operate(&machines, &format!("backup '{target}'")));
+    wait_until("a backup is made", || operate(&machines, &format!("backups create '{target}'")));
     lose(&mut machines, "abc", "--restore backups");
     machines.start("abc");
     assert_eq!(state(&machines), before);
@@ -103,7 +103,8 @@ fn roll_out(machines: &mut Machines, writes: &Receiver<()>) {
 }
 
 fn state(machines: &Machines) -> Value {
-    let view = wait_until("tea is shown", || operate(machines, "inspect stock tea --json"));
+    let view =
+        wait_until("tea is shown", || operate(machines, "entities inspect stock tea --json"));
     serde_json::from_str::<Value>(&view).expect(&view)["state"].take()
 }
 
@@ -122,7 +123,7 @@ fn add_tea(writes: &Sender<()>, operator: &str) {
     for count in 1..u32::MAX {
         let key = format!("Idempotency-Key: {count}");
         let reply = wait_until("a node takes the write", || {
-            let to = url(nodes.next().expect("a cycle")) + "/v1/operator/entities/stock/call";
+            let to = url(nodes.next().expect("a cycle")) + "/v2/operator/entities/stock/call";
             matching(curl(&["--json", call, "--oauth2-bearer", operator, "-H", &key, &to]), |it| {
                 it.status.success()
             })
@@ -146,7 +147,7 @@ fn wait_for_writes(writes: &Receiver<()>) {
 
 /// Runs a command of the application's own program.
 fn operate(machines: &Machines, arguments: &str) -> Result<String, String> {
-    let line = format!("'{}' {arguments} --to {} --secret-file secret", machines.program, url('a'));
+    let line = format!("'{}' {arguments} --to {} --config {CONFIG}", machines.program, url('a'));
     shell(&machines.folder, &line)
 }
 

@@ -1,4 +1,4 @@
-//! What a restored cluster has beside its rows, a paused restore, and `roost restore`.
+//! What a restored cluster has beside its rows, a paused restore, and `roost backups restore`.
 //!
 //! Covers: `backup`, `monitoring`.
 
@@ -37,7 +37,7 @@ fn register(machines: &Machines, handles: &[&str]) {
     for handle in handles {
         send(
             machines,
-            "POST /v1/accounts",
+            "POST /v2/accounts",
             &json!({ "handle": handle, "password": "correct horse" }),
         );
     }
@@ -45,11 +45,11 @@ fn register(machines: &Machines, handles: &[&str]) {
 
 /// Checks that a consumer gets the events of new accounts behind its offset, and returns its next offset.
 fn consume(machines: &Machines, offset: &Value, handles: &[&str]) -> Value {
-    send(machines, "PUT /v1/operator/shards/0/consumers/own", &json!({ "position": offset }));
+    send(machines, "PUT /v2/operator/shards/0/consumers/own", &json!({ "position": offset }));
     register(machines, handles);
-    let page = machines.operator(&format!("shards/0/events?after={offset}"));
+    let page = machines.operator(&format!("shards/0/events?cursor={offset}"));
     assert!(handles.iter().all(|it| page.to_string().contains(it)), "{page}");
-    let own = machines.operator("shards/0/consumers")["consumers"][1].take();
+    let own = machines.operator("shards/0/consumers")["items"][1].take();
     assert_eq!((&own["lag"], &own["is_behind"]), (&json!(handles.len()), &json!(false)), "{own}");
     page["last"].clone()
 }
@@ -68,15 +68,15 @@ fn old_cluster(webhook: &str) -> Machines {
     fs::write(machines.folder.join("hello.json"), r#"{"events": ["accounts.opened"]}"#)
         .expect("it is ours");
     machines.json("functions deploy hello hello.js --settings hello.json --route hello.example");
-    machines.json("weight a 70");
+    machines.json("nodes weigh a 70");
     let silence = json!({ "matchers": { "instance": "z" }, "comment": "Away.", "ends_at": "2100-01-01T00:00:00Z" });
-    send(&machines, "PUT /v1/operator/silences/away", &silence);
+    send(&machines, "PUT /v2/operator/silences/away", &silence);
     let rule = json!({ "summary": "No room.", "below": 1, "metric": { "name": "roost_storage_free_bytes" } });
-    send(&machines, "PUT /v1/operator/alert-rules/DiskLow", &rule);
+    send(&machines, "PUT /v2/operator/alert-rules/DiskLow", &rule);
     let receiver = json!({ "webhook": webhook, "severity_min": "critical" });
-    send(&machines, "PUT /v1/operator/alert-receivers/pager", &receiver);
+    send(&machines, "PUT /v2/operator/alert-receivers/pager", &receiver);
     wait_until("functions consume events", || {
-        machines.operator("shards/0/consumers")["consumers"][0].is_object()
+        machines.operator("shards/0/consumers")["items"][0].is_object()
     });
     machines
 }
@@ -86,10 +86,10 @@ fn have_work_wait(machines: &Machines) {
     let payload = json!({ "function": "hello", "cause": "once" }).to_string();
     let start = (SystemClock.now() + SCHEDULE_DELAY).to_string()[..19].to_owned() + "Z";
     let schedule = json!({ "queue": "functions.calls", "payload": payload, "start": start });
-    send(machines, "PUT /v1/operator/schedules/once", &schedule);
+    send(machines, "PUT /v2/operator/schedules/once", &schedule);
     for (name, seconds) in [("Early", 0), ("Late", SCHEDULE_DELAY.as_secs() + 1)] {
         let rule = json!({ "summary": "Up.", "severity": "critical", "above": 0, "for_seconds": seconds, "metric": { "name": "up" } });
-        send(machines, &format!("PUT /v1/operator/alert-rules/{name}"), &rule);
+        send(machines, &format!("PUT /v2/operator/alert-rules/{name}"), &rule);
     }
     wait_until("the late alert fires", || {
         machines.log('a').lines().any(|it| it.contains("alert firing") && it.contains("Late"))
@@ -106,7 +106,7 @@ fn a_drill_has_the_alerting_and_the_offsets_of_the_old_cluster_and_waits_to_be_r
     };
     let before = alerting(&machines);
     assert!(!fs::read_to_string(machines.folder.join("a/alerts.json")).unwrap().contains("/hush"));
-    machines.json("backup target");
+    machines.json("backups create target");
     let offset = consume(&machines, &json!(0), &["undone"]);
 
     lose(&mut machines, "a", "--restore target --paused");
@@ -141,11 +141,11 @@ fn a_drill_has_the_alerting_and_the_offsets_of_the_old_cluster_and_waits_to_be_r
     fs::write(machines.folder.join("secret"), "another secret that is long enough").unwrap();
     machines.start("a");
     assert!(machines.log('a').contains("restore_secret_differs"));
-    assert_eq!(machines.operator("alert-receivers")["receivers"][0]["is_locked"], true);
-    assert!(machines.roost("credentials").unwrap_or_else(|it| it).contains("pager"));
+    assert_eq!(machines.operator("alert-receivers")["items"][0]["is_locked"], true);
+    assert!(machines.roost("credentials status").unwrap_or_else(|it| it).contains("pager"));
     let offset = consume(&machines, &offset, &["doris"]);
-    machines.json("split 0");
-    send(&machines, "PUT /v1/operator/shards/1/consumers/own", &json!({ "position": offset }));
+    machines.json("shards split 0");
+    send(&machines, "PUT /v2/operator/shards/1/consumers/own", &json!({ "position": offset }));
     machines.kill('a');
     assert_refused(&mut machines, 'a', "--restore target --paused", "restore_peers_differ");
 }
@@ -160,10 +160,10 @@ fn accounts_and_keys_that_were_deleted_later_stay_deleted_unless_that_is_undone(
         machines.roost(&format!("keys create {name} --scope metrics")).unwrap();
     }
     let login = json!({ "handle": "doris", "password": "correct horse" });
-    let token = send(&machines, "POST /v1/sessions", &login)["token"].take();
+    let token = send(&machines, "POST /v2/sessions", &login)["token"].take();
     let access_keys = |method: &str, path: &str| {
         let (token, to) =
-            (token.as_str().unwrap(), format!("{}/v1/me/access-keys{path}", url('a')));
+            (token.as_str().unwrap(), format!("{}/v2/me/access-keys{path}", url('a')));
         let body: &[&str] = if method == "POST" { &["--json", "{}"] } else { &[] };
         let answer = curl(&[&["-X", method, "--oauth2-bearer", token, &to], body].concat());
         assert!(answer.status.success(), "{method} {to}");
@@ -171,19 +171,19 @@ fn accounts_and_keys_that_were_deleted_later_stay_deleted_unless_that_is_undone(
     };
     let ids =
         [(); 2].map(|()| access_keys("POST", "")["access_key_id"].as_str().unwrap().to_owned());
-    let until = machines.json("backup target")["last"]["until"].take();
+    let until = machines.json("backups create target")["last"]["until"].take();
     machines.roost("keys revoke leaked").unwrap();
     access_keys("DELETE", &format!("/{}", ids[0]));
     // One erasure comes while the backup runs, and is in the next one at the latest.
     send(
         &machines,
-        "POST /v1/operator/backups",
+        "POST /v2/operator/backups",
         &json!({ "target": machines.folder.join("target") }),
     );
     machines.roost("users erase berta --yes").unwrap();
     wait_until("the backup ends", || machines.operator("backups")["running"] == false);
     machines.roost("users erase carlo --yes").unwrap();
-    machines.json("backup target");
+    machines.json("backups create target");
 
     for (flag, is_back) in [("", false), ("--undo-deletions", true)] {
         lose(
@@ -199,7 +199,7 @@ fn accounts_and_keys_that_were_deleted_later_stay_deleted_unless_that_is_undone(
         assert_eq!(ids.each_ref().map(|it| listed.contains(it)), [is_back, true]);
         let logs_in = |handle: &str| {
             let body = json!({ "handle": handle, "password": "correct horse" }).to_string();
-            curl(&["--json", &body, &(url('a') + "/v1/sessions")]).status.success()
+            curl(&["--json", &body, &(url('a') + "/v2/sessions")]).status.success()
         };
         assert_eq!(["berta", "carlo", "doris"].map(logs_in), [is_back, is_back, true]);
         wait_until("the keys are listed", || {
@@ -213,17 +213,17 @@ fn accounts_and_keys_that_were_deleted_later_stay_deleted_unless_that_is_undone(
 fn a_deleted_bucket_comes_back_from_an_encrypted_backup() {
     let mut machines = alone("one-bucket");
     machines.put('a', OBJECT_BYTES);
-    machines.json("split 0");
-    machines.json("split 1");
+    machines.json("shards split 0");
+    machines.json("shards split 1");
     let recipient = offline(&machines, "keygen key").unwrap();
     restart(&mut machines, &format!("recipients = ['{}']", recipient.trim()));
-    let until = machines.json("backup target")["last"]["until"].take();
+    let until = machines.json("backups create target")["last"]["until"].take();
     for key in [format!("/{OBJECT_BYTES}"), String::new()] {
         assert!(machines.s3('a', &key, &["-X", "DELETE"]).status.success());
     }
-    machines.json("backup target");
+    machines.json("backups create target");
 
-    let line = "restore target --account ann --bucket bucket";
+    let line = "backups restore target --account ann --bucket bucket";
     machines.refuses(&format!("{line} --as bucket"), "backup_identity_missing");
     machines.refuses(&format!("{line} --as bucket --identity key"), "restore_source_unknown");
     let line = format!("{line} --identity key --until {} --as", until.as_str().unwrap());

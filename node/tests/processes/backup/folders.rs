@@ -44,8 +44,8 @@ async fn publish(authors: &[Author], from: usize) {
 
 /// The nodes that the cluster knows.
 async fn nodes(operator: &Client) -> Vec<u64> {
-    let told = operator.send(Method::GET, "/v1/operator/nodes", "", &Value::Null).await;
-    let nodes = told.body["nodes"].as_array().expect("a list").iter();
+    let told = operator.send(Method::GET, "/v2/operator/nodes", "", &Value::Null).await;
+    let nodes = told.body["items"].as_array().expect("a list").iter();
     nodes.filter_map(|it| it["node"].as_u64()).collect()
 }
 

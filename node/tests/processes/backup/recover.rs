@@ -26,7 +26,7 @@ fn the_newest_sound_copies_are_recovered_and_no_source_changes() {
     machines.stop('a');
     copy(&machines, "a", "early");
     machines.start("a");
-    machines.json("split 0");
+    machines.json("shards split 0");
     machines.put('a', SIZES[1]);
     assert_refused(&machines, "a", "data_folder_in_use");
     machines.kill('a');
@@ -73,7 +73,7 @@ fn the_newest_sound_copies_are_recovered_and_no_source_changes() {
     machines.start("a");
     machines.check(&SIZES);
     assert!(take_lease(&machines) > lost_token);
-    machines.refuses("backup target", "backup_target_foreign");
+    machines.refuses("backups create target", "backup_target_foreign");
     machines.stop('a');
     assert_refused(&machines, "a late", "recover_clusters_differ");
 }
@@ -188,7 +188,7 @@ fn flush_rows(machines: &Machines) {
     let mut round = 0;
     wait_until("the rows are flushed", || {
         round += 1;
-        let keys = format!("{}/v1/stores/filler/keys/{round}-[1-20]", url('a'));
+        let keys = format!("{}/v2/stores/filler/keys/{round}-[1-20]", url('a'));
         let written = curl(&["--oauth2-bearer", &token, "-X", "PUT", "--json", &body, &keys]);
         let found = recovery(machines, "flushed").output().expect("it starts").stdout;
         let found: Value = serde_json::from_slice(&found).unwrap_or_default();
@@ -198,7 +198,7 @@ fn flush_rows(machines: &Machines) {
 
 /// Returns the fencing token.
 fn take_lease(machines: &Machines) -> u64 {
-    let (token, url) = (machines.operator_token(), url('a') + "/v1/stores/locks/leases/leader");
+    let (token, url) = (machines.operator_token(), url('a') + "/v2/stores/locks/leases/leader");
     let body = json!({ "holder": "ann", "ttl_ms": 600_000 }).to_string();
     wait_until("the lease is taken", || {
         let answer = curl(&["--oauth2-bearer", &token, "--json", &body, &url]).stdout;

@@ -78,18 +78,12 @@ pub(crate) fn flip(file: &Path) {
     fs::write(file, bytes).expect("it is ours");
 }
 
-/// The bodies of all items of a list, sorted.
+/// The bodies of all items of a list, sorted. The path has a query.
 async fn bodies(client: &Client, path: &str) -> Vec<String> {
     let (mut bodies, mut cursor) = (Vec::new(), Some(String::new()));
     while let Some(next) = cursor {
-        let page = client
-            .send(Method::GET, &format!("{path}?limit=100{next}"), "", &Value::Null)
-            .await
-            .body;
-        let items = page["items"]
-            .as_array()
-            .or(page["posts"].as_array())
-            .unwrap_or_else(|| panic!("{page}"));
+        let page = client.send(Method::GET, &format!("{path}{next}"), "", &Value::Null).await.body;
+        let items = page["items"].as_array().unwrap_or_else(|| panic!("{page}"));
         bodies.extend(items.iter().map(|it| it["body"].as_str().expect("a text").to_owned()));
         cursor = page["next"].as_str().map(|it| format!("&cursor={it}"));
     }
@@ -99,7 +93,7 @@ async fn bodies(client: &Client, path: &str) -> Vec<String> {
 
 /// The epoch of a node's answers.
 async fn epoch(node: char) -> Option<String> {
-    let (head, _) = client("a").ask(&(url(node) + "/v1/site"), TRACE).await;
+    let (head, _) = client("a").ask(&(url(node) + "/v2/site"), TRACE).await;
     Some(head.headers.get("roost-epoch")?.to_str().expect("digits").to_owned())
 }
 
@@ -114,12 +108,12 @@ pub(crate) fn back_up_under_load(
         || runtime.block_on(join_all(authors.iter().map(|it| it.publish_until(&is_over, &count))));
     let back_up = || {
         wait_until("posts are published", || count.load(Relaxed) > 40);
-        machines.roost("backup target --no-wait").expect("it begins");
+        machines.roost("backups create target --no-wait").expect("it begins");
         machines.kill('c');
         wait_until("the backup ends", || machines.operator("backups")["running"] == false);
         assert_eq!(machines.operator("backups")["failure"], Value::Null);
         let acknowledged = count.load(Relaxed);
-        let second = machines.json("backup target");
+        let second = machines.json("backups create target");
         assert!(
             second["last"]["written_bytes"].as_u64() < Some(1_000_000),
             "blobs are written once: {second}"
@@ -150,7 +144,7 @@ fn a_backup_under_load_founds_a_cluster_of_another_size() {
     let mut authors = runtime.block_on(join_all((0..5).map(|it| Author::register(&anybody, it))));
     let reader = anybody.with(authors.pop().unwrap().token());
     for user in authors.iter().map(Author::user) {
-        let (path, follow) = (format!("/v1/me/following/{user}"), json!({}));
+        let (path, follow) = (format!("/v2/me/following/{user}"), json!({}));
         assert!(runtime.block_on(reader.send(Method::PUT, &path, user, &follow)).status < 300);
     }
     assert_eq!(runtime.block_on(epoch('a')), None);
@@ -166,25 +160,25 @@ fn a_backup_under_load_founds_a_cluster_of_another_size() {
     machines.start("ab");
     machines.check(&SIZES);
     machines.wait_for_copies(4, 0);
-    let posts = authors.iter().map(|it| format!("/v1/users/{}/posts", it.user()));
+    let posts = authors.iter().map(|it| format!("/v2/posts?author={}&limit=100", it.user()));
     let mut posts: Vec<_> = posts.flat_map(|it| runtime.block_on(bodies(&reader, &it))).collect();
     posts.sort();
     assert!(posts.len() >= acknowledged, "{} of {acknowledged}", posts.len());
     wait_until("the feed has each post once", || {
-        runtime.block_on(bodies(&reader, "/v1/me/feed")) == posts
+        runtime.block_on(bodies(&reader, "/v2/me/feed?limit=100")) == posts
     });
     runtime.block_on(authors[0].publish(1_000_000));
     assert!(
         runtime.block_on(epoch('a')).is_some_and(|it| Some(it) == runtime.block_on(epoch('b')))
     );
-    machines.refuses("backup target", "backup_target_foreign");
+    machines.refuses("backups create target", "backup_target_foreign");
 
     machines.stop('a');
     assert_refused(&mut machines, 'a', "--restore elsewhere", "restore_cluster_exists");
     set_flags(&mut machines, "--restore target");
     machines.start("a");
     wait_until("a restart restores nothing", || {
-        runtime.block_on(bodies(&reader, "/v1/me/feed")).len() == posts.len() + 1
+        runtime.block_on(bodies(&reader, "/v2/me/feed?limit=100")).len() == posts.len() + 1
     });
 }
 
@@ -215,7 +209,10 @@ fn a_schedule_on_s3_goes_back_to_the_moment_before_a_mistake() {
     has_reached(&machines, SystemClock.now());
     assert!(machines.get("/metrics").contains("\nroost_backup_age_seconds "));
     assert!(
-        machines.roost("backup").unwrap().contains("a backs up to s3://blobs/roost by schedule")
+        machines
+            .roost("backups status")
+            .unwrap()
+            .contains("a backs up to s3://blobs/roost by schedule")
     );
 
     lose(&mut machines, "a", "");
@@ -236,29 +233,29 @@ fn damage_is_repaired_while_the_cluster_lives_and_refused_afterwards() {
     let mut machines = alone("damaged-backup");
     let target = machines.folder.join("target");
     machines.put('a', SIZES[0]);
-    machines.refuses("backup a", "backup_target_foreign");
-    machines.refuses("backup secret/x", "backup_target_failed");
-    machines.refuses("backup unmounted/x", "backup_target_failed");
-    machines.refuses("backup s3:/typo", "invalid_input");
+    machines.refuses("backups create a", "backup_target_foreign");
+    machines.refuses("backups create secret/x", "backup_target_failed");
+    machines.refuses("backups create unmounted/x", "backup_target_failed");
+    machines.refuses("backups create s3:/typo", "invalid_input");
     assert_eq!(machines.operator("backups")["warnings"][1]["code"], "backup_manual_failed");
-    assert!(!machines.json("backup target").to_string().contains("backup_manual_failed"));
+    assert!(!machines.json("backups create target").to_string().contains("backup_manual_failed"));
 
     // A target that fails half-way.
     machines.put('a', SIZES[1]);
     let blobs = files(&target.join("blobs"))[0].parent().unwrap().to_owned();
     fs::rename(&blobs, machines.folder.join("aside")).unwrap();
     fs::write(&blobs, "").unwrap();
-    machines.refuses("backup target", "backup_target_failed");
+    machines.refuses("backups create target", "backup_target_failed");
     assert_eq!(files(&target.join("backups")).len(), 1);
     fs::remove_file(&blobs).unwrap();
     fs::rename(machines.folder.join("aside"), &blobs).unwrap();
 
     flip(&files(&blobs)[0]);
     flip(&files(&target.join("backups"))[0]);
-    assert_eq!(machines.json("backup target --verify")["last"]["damaged"], 2);
-    let report = machines.json("backup target --keep-days 0")["last"].take();
+    assert_eq!(machines.json("backups create target --verify")["last"]["damaged"], 2);
+    let report = machines.json("backups create target --keep-days 0")["last"].take();
     assert_eq!(report["oldest"], report["until"]);
-    assert_eq!(machines.json("backup target --verify --keep-days 0")["last"]["damaged"], 0);
+    assert_eq!(machines.json("backups create target --verify --keep-days 0")["last"]["damaged"], 0);
     assert_eq!((files(&target.join("backups")).len(), files(&blobs).len()), (1, 2));
 
     lose(&mut machines, "a", "");
@@ -282,5 +279,5 @@ fn damage_is_repaired_while_the_cluster_lives_and_refused_afterwards() {
     machines.start("a");
     machines.check(&SIZES[..1]);
     machines.wait_for_copies(1, 0);
-    assert_eq!(machines.json("backup another")["last"]["lost_blobs"], 1);
+    assert_eq!(machines.json("backups create another")["last"]["lost_blobs"], 1);
 }

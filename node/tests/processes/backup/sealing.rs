@@ -49,13 +49,13 @@ fn credentials_are_locked_without_their_secret_and_mended_with_it() {
     let link = "drive link, its proof of the password";
     let all = ["access key", "address secret", link, "header x-key", "second factor", "secret KEY"];
     assert_eq!(locked(&machines), all);
-    assert!(machines.roost("credentials").unwrap().contains("(@ann)"));
+    assert!(machines.roost("credentials status").unwrap().contains("(@ann)"));
     wait_until("the log lists them", || all.iter().all(|it| machines.log('a').contains(it)));
     issued.check_none_works(&machines);
     // Keys of the keyring and the audit log need no secret.
-    let search = url('a') + "/v1/operator/audit-log?operation=CreateKey";
+    let search = url('a') + "/v2/operator/audit-log?operation=CreateKey";
     let log = json_of(&["--oauth2-bearer", text(&key), &search]);
-    assert_eq!(log["entries"][0]["result"], "ok", "{log}");
+    assert_eq!(log["items"][0]["result"], "ok", "{log}");
 
     machines.flags.clear();
     // The old secret mends it. Then a key of its own takes over, whose secret is dropped without a wait.
@@ -120,7 +120,7 @@ impl Issued {
     fn check_all_work(&self, machines: &Machines) {
         expect(&format!("{FUNCTION_SECRET}{HEADER}"), &["-H", "Host: pay.test", &url('a')]);
         self.expect_of_s3("<Buckets>");
-        expect("\"entries\"", &[&entries(&self.share)]);
+        expect("\"items\"", &[&entries(&self.share)]);
         assert_eq!(listed_link(machines), self.share);
     }
 
@@ -165,9 +165,9 @@ fn of_previous_release() -> Machines {
 /// The names of the locked credentials, once no shard is pending.
 fn locked(machines: &Machines) -> Vec<String> {
     let list = wait_until("all shards are sealed", || {
-        matching(machines.json("credentials"), |it| it["pending_shards"] == json!([]))
+        matching(machines.json("credentials status"), |it| it["pending_shards"] == json!([]))
     });
-    let all = list["credentials"].as_array().expect("a list").iter();
+    let all = list["items"].as_array().expect("a list").iter();
     let mut names: Vec<_> = all.map(|it| text(&it["name"]).to_owned()).collect();
     names.sort();
     names
@@ -175,7 +175,7 @@ fn locked(machines: &Machines) -> Vec<String> {
 
 fn back_up(machines: &Machines, name: &str) -> Vec<u8> {
     let target = machines.folder.join(name);
-    machines.json(&format!("backup {}", target.display()));
+    machines.json(&format!("backups create {}", target.display()));
     private_files(&target).iter().flat_map(|it| fs::read(it).expect("it is ours")).collect()
 }
 
@@ -190,22 +190,22 @@ fn private_files(path: &Path) -> Vec<PathBuf> {
 /// Sends a request under an `Idempotency-Key`, so that its reply is stored.
 fn send(token: &str, line: &str, body: &Value) -> Value {
     let (method, path) = line.split_once(' ').expect("a method and a path");
-    let (key, to) = (format!("Idempotency-Key: {path}"), format!("{}/v1/{path}", url('a')));
+    let (key, to) = (format!("Idempotency-Key: {path}"), format!("{}/v2/{path}", url('a')));
     json_of(&["-X", method, "--oauth2-bearer", token, "-H", &key, "--json", &body.to_string(), &to])
 }
 
 fn log_in(code: &Value) -> Value {
     let body = json!({ "handle": "ann", "password": PASSWORD, "code": code }).to_string();
-    json_of(&["--json", &body, &(url('a') + "/v1/sessions")])
+    json_of(&["--json", &body, &(url('a') + "/v2/sessions")])
 }
 
 fn listed_link(machines: &Machines) -> String {
-    let links = url('a') + "/v1/drive/links?path=/shared";
-    text(&json_of(&["--oauth2-bearer", &machines.token, &links])["links"][0]["share"]).to_owned()
+    let links = url('a') + "/v2/drive/links?path=/shared";
+    text(&json_of(&["--oauth2-bearer", &machines.token, &links])["items"][0]["share"]).to_owned()
 }
 
 fn entries(share: &str) -> String {
-    format!("{}/v1/drive/entries?share={share}", url('a'))
+    format!("{}/v2/drive/entries?share={share}", url('a'))
 }
 
 fn json_of(arguments: &[&str]) -> Value {

@@ -62,7 +62,7 @@ fn the_schedule_reports_damage_and_begins_a_sound_chain() {
     let mut machines = alone("rotting-target");
     machines.put('a', BYTES);
     assert_has(&machines.roost("status").unwrap(), "This cluster has no backup.");
-    machines.json("backup target");
+    machines.json("backups create target");
     wait_until("the status has the backup", || {
         matching(machines.roost("status").unwrap(), |it| it.contains("The newest backup is of"))
     });
@@ -82,7 +82,7 @@ fn the_schedule_reports_damage_and_begins_a_sound_chain() {
     assert_has(&offline(&machines, "verify target").unwrap(), "All backups are sound.");
     assert_has(&machines.roost("status").unwrap(), "were found damaged or missing");
     wait_until("the alert fires", || {
-        matching(machines.get("/v1/operator/alerts"), |it| it.contains("BackupDamaged"))
+        matching(machines.get("/v2/operator/alerts"), |it| it.contains("BackupDamaged"))
     });
 
     for folder in ["rows", "blobs", "backups", ""] {
@@ -108,13 +108,13 @@ fn recipients_are_added_and_replaced_and_only_the_identity_restores() {
     let mut machines = alone("encrypted-target");
     let target = machines.folder.join("target");
     machines.put('a', BYTES);
-    machines.json("backup target");
+    machines.json("backups create target");
     for file in ["old.key", "new.key"] {
         let recipient = offline(&machines, &format!("keygen {file}")).unwrap();
         let proof = format!("verify target --identity {file}");
         assert_has(&offline(&machines, &proof).unwrap_err(), "backup_identity_wrong");
         restart(&mut machines, &format!("recipients = ['{}']", recipient.trim()));
-        let made = machines.json("backup target");
+        let made = machines.json("backups create target");
         assert!(made["last"]["written_bytes"].as_u64() > Some(BYTES as u64), "{made}");
         assert_eq!(made["warnings"][0]["code"], "backup_recipients_changed", "{made}");
         assert_has(&offline(&machines, "list target").unwrap(), &recipient[..24]);
@@ -123,7 +123,7 @@ fn recipients_are_added_and_replaced_and_only_the_identity_restores() {
             file == "new.key"
         );
     }
-    let made = machines.json("backup target --verify --keep-days 0");
+    let made = machines.json("backups create target --verify --keep-days 0");
     assert!(made["last"]["written_bytes"].as_u64() < Some(BYTES as u64), "{made}");
     assert!(made["last"]["damaged"] == 0 && made["warnings"][0].is_null(), "{made}");
     let is_plain = |file: &_| !fs::read(file).unwrap().starts_with(b"age-encryption.org/v1\n");
@@ -211,7 +211,7 @@ fn a_bucket_may_have_a_folder_marker_demand_checksums_and_refuse_deletions() {
     machines.open_account();
     machines.put('a', BYTES);
     next_backup(&machines);
-    machines.refuses("backup s3://blobs/roost --keep-days 0", "backup_retention_failed");
+    machines.refuses("backups create s3://blobs/roost --keep-days 0", "backup_retention_failed");
     machines.stop('a');
     machines.start("a");
     let view = next_backup(&machines);

@@ -22,7 +22,7 @@ const enter = async (handle) => {
   const body = JSON.stringify({ handle, password: 'correct horse' });
   const headers = { 'content-type': 'application/json', 'idempotency-key': `account-of-${handle}` };
   const { user, token } = await retried(async () => {
-    const response = await fetch(`http://${address}/v1/accounts`, { method: 'POST', headers, body });
+    const response = await fetch(`http://${address}/v2/accounts`, { method: 'POST', headers, body });
     if (!response.ok) throw new Error(await response.text());
     return response.json();
   });

@@ -13,7 +13,7 @@ const say = (what) => process.stdout.write(`${JSON.stringify(what)}\n`);
 // Asked for when the first one has expired.
 const getToken = async () => {
   const [headers, body] = [{ 'content-type': 'application/json' }, JSON.stringify({ handle, password })];
-  return (await (await fetch(`${url}/v1/sessions`, { method: 'POST', headers, body })).json()).token;
+  return (await (await fetch(`${url}/v2/sessions`, { method: 'POST', headers, body })).json()).token;
 };
 const base = transport === 'websocket' ? url.replace('http', 'ws') : url;
 const client = new Centrifuge([{ transport, endpoint: `${base}/connection/${transport}` }], {
@@ -32,9 +32,9 @@ client.on('disconnected', ({ code, reason }) => {
   setImmediate(() => say({ later: client.state }));
 });
 const ask = async () => {
-  const { user } = read((await client.rpc('Me')).data);
+  const { user } = read((await client.rpc('ReadOwnAccount')).data);
   const { publications } = await subscription.history({ limit: 10 });
-  const refused = await client.rpc('Me', write('text')).catch(({ code }) => code);
+  const refused = await client.rpc('ReadOwnAccount', write('text')).catch(({ code }) => code);
   say({ me: user, past: publications.map(({ offset }) => offset), refused });
 };
 subscription.on('subscribed', ({ wasRecovering, recovered }) => {

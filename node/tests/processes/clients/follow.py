@@ -50,10 +50,10 @@ class Events(SubscriptionEventHandler):
 
     async def ask(self):
         try:
-            me = await self.client.rpc("Me", write({}))
+            me = await self.client.rpc("ReadOwnAccount", write({}))
             past = await self.subscription.history(limit=10)
             try:
-                refused = await self.client.rpc("Me", write("text"))
+                refused = await self.client.rpc("ReadOwnAccount", write("text"))
             except ReplyError as error:
                 refused = error.code
             say({"me": read(me.data)["user"], "past": [it.offset for it in past.publications], "refused": refused})
@@ -72,7 +72,7 @@ async def main():
 
     def log_in():
         person = json.dumps({"handle": handle, "password": password}).encode()
-        with urlopen(Request(f"{url}/v1/sessions", person, {"Content-Type": "application/json"})) as answer:
+        with urlopen(Request(f"{url}/v2/sessions", person, {"Content-Type": "application/json"})) as answer:
             return json.load(answer)["token"]
 
     async def get_token():

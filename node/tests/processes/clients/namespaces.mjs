@@ -58,7 +58,7 @@ async function talk({ way, read, write, connect }) {
   const [joined, left, got] = ['join', 'leave', 'publication'].map((it) => events(room, it));
   room.subscribe();
   await room.ready();
-  await rejects(ann.rpc('Me'), { code: 401 });
+  await rejects(ann.rpc('ReadOwnAccount'), { code: 401 });
 
   const ben = connect(second, { token: sign({ sub: user, info: 'Бен', subs: { [other]: {}, [channel]: { info: [1] } } }) });
   const [benGot, benEnded] = ['publication', 'disconnected'].map((it) => events(ben, it));

@@ -22,7 +22,7 @@ const read = async (path) => {
 // Its bytes can be read once it was processed.
 const compare = async (file) => {
   for (let attempt = 0; attempt < 100; attempt += 1) {
-    const view = await (await read(`/v1/me/files/${file}`)).json();
+    const view = await (await read(`/v2/me/files/${file}`)).json();
     if (view.state === 'ready') {
       const bytes = Buffer.from(await (await read(`/media/${view.owner}/${file}/original`)).arrayBuffer());
       return { file: view.name, bytes: view.bytes, same: digest(bytes) === digest(content) };

@@ -107,7 +107,7 @@ impl History {
         let mut history = Self { home, chance, links, precious, open, faults };
         let account = json!({ "handle": format!("seed{seed}"), "password": "correct horse" });
         let token =
-            ask("POST /v1/accounts").json(account.to_string()).send(node).await.field("token");
+            ask("POST /v2/accounts").json(account.to_string()).send(node).await.field("token");
         fs::write(history.home.join("token"), &token)?;
         for (path, audience) in FIRST {
             history.save(&history.root(0).join(path), audience)?;
@@ -118,7 +118,7 @@ impl History {
         }
         for (_, audience) in FIRST.into_iter().filter(|it| it.1 != PRIVATE) {
             let link = json!({ "path": format!("/{audience}") }).to_string();
-            let made = ask("POST /v1/drive/links").token(&token).json(link).send(node).await;
+            let made = ask("POST /v2/drive/links").token(&token).json(link).send(node).await;
             history.links.insert(audience, made.field("share"));
         }
         Ok(history)
@@ -286,10 +286,10 @@ impl History {
         let mut shown = 0;
         for (audience, key) in self.links.clone() {
             let get = async |route: &str| {
-                ask(&format!("GET /v1/drive/{route}&share={key}")).send(node).await
+                ask(&format!("GET /v2/drive/{route}&share={key}")).send(node).await
             };
             let listing = get("entries?path=/&is_recursive=true").await.json();
-            let entries = listing["entries"].as_array().into_iter().flatten();
+            let entries = listing["items"].as_array().into_iter().flatten();
             for path in entries.filter_map(|it| it["path"].as_str()).chain(["/"]) {
                 let answer = get(&format!("content?path={}", path.replace(' ', "%20"))).await;
                 assert!(matches!(answer.status, 200 | 404 | 409), "{answer:?}");

@@ -14,7 +14,7 @@ async fn newer_texts_keep_their_names_and_equal_conflicted_copies_are_one() {
     let (mut cluster, home) = (Cluster::new("drive-put-back", 1), folder("drive-put-back-home"));
     let node = cluster.url("n1").trim_start_matches("http://").parse().unwrap();
     let account = json!({ "handle": "ann", "password": "correct horse" }).to_string();
-    let token = ask("POST /v1/accounts").json(account).send(node).await.field("token");
+    let token = ask("POST /v2/accounts").json(account).send(node).await.field("token");
     fs::write(home.join("token"), token).unwrap();
     let steps = [
         (None, "mkdir a b c late; echo 1 | tee a/thesis a/both a/idle a/old; run a b c"),

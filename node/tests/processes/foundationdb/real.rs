@@ -55,7 +55,7 @@ fn a_backup_leads_over_and_another_one_back() {
     let anybody = client("ab");
     let first = runtime.block_on(Author::register(&client("a"), 0));
     runtime.block_on(first.publish(0));
-    machines.json("backup first");
+    machines.json("backups create first");
     machines.stop('a');
     machines.settings.clone_from(&settings);
     assert_refused(&mut machines, "ledger_changed");

@@ -16,25 +16,25 @@ const REQUESTS: usize = 9;
 
 /// Gets what depends on the old secret.
 const BEFORE: [&str; 8] = [
-    r#"- POST /v1/accounts {"handle":"own","password":"correct horse battery"} | ann=/token | user=/user"#,
+    r#"- POST /v2/accounts {"handle":"own","password":"correct horse battery"} | ann=/token | user=/user"#,
     "ann POST /files/upload?name=a.jpg @{picture} | Content-Type: image/jpeg | file=/file",
-    r#"ann GET /v1/me/files/{file} | has "ready""#,
-    "ann GET /v1/users/{user}/files/{file}/address?width=48 | signed=/address",
-    r#"ann POST /v1/drive/folders {"path":"/shared"}"#,
-    r#"ann POST /v1/drive/links {"path":"/shared"} | share=/share"#,
-    "- GET /v1/notifications/web-push-key | push=/key",
-    "old GET /v1/operator/queues",
+    r#"ann GET /v2/me/files/{file} | has "ready""#,
+    "ann GET /v2/users/{user}/files/{file}/address?width=48 | signed=/address",
+    r#"ann POST /v2/drive/folders {"path":"/shared"}"#,
+    r#"ann POST /v2/drive/links {"path":"/shared"} | share=/share"#,
+    "- GET /v2/notifications/web-push-key | push=/key",
+    "old GET /v2/operator/queues",
 ];
 
 /// What ends with the old secret.
-const ENDING: [&str; 2] = ["old GET /v1/operator/queues", "ann GET {signed}"];
+const ENDING: [&str; 2] = ["old GET /v2/operator/queues", "ann GET {signed}"];
 
 /// What holds from the first step on.
 const LASTING: [&str; 4] = [
-    "new GET /v1/operator/queues",
-    "ann GET /v1/me",
-    "- GET /v1/drive/entries?share={share}",
-    "- GET /v1/notifications/web-push-key | has {push}",
+    "new GET /v2/operator/queues",
+    "ann GET /v2/me",
+    "- GET /v2/drive/entries?share={share}",
+    "- GET /v2/notifications/web-push-key | has {push}",
 ];
 
 #[test]
@@ -102,5 +102,5 @@ fn nothing_is_resealed_under_a_key_that_another_node_lacks() {
     wait_until("a leader names the cause", || {
         "ab".chars().any(|it| machines.log(it).contains("sealing_key_unshared"))
     });
-    assert_eq!(machines.json("credentials")["pending_shards"], serde_json::json!([0, 1]));
+    assert_eq!(machines.json("credentials status")["pending_shards"], serde_json::json!([0, 1]));
 }

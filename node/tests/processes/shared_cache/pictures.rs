@@ -30,18 +30,18 @@ fn pictures_are_rendered_once_and_access_is_checked() {
         command.env("ROOST_MEDIA", "{avif = true}").env("ROOST_REQUEST_TIMEOUT_SECONDS", "60");
     });
     let account = json!({ "handle": "ann", "password": "correct horse" });
-    let ann = call(&site, "Accept: */*", "POST /v1/accounts", &account);
+    let ann = call(&site, "Accept: */*", "POST /v2/accounts", &account);
     let (user, token) =
         (text(&ann["user"]), format!("Authorization: Bearer {}", text(&ann["token"])));
     let photo = flat_jpeg((64, 64), &[(1, 90), (1, 100), (1, 150)], Scans::One, &[]);
     let uploaded = site.api("n1", "POST /files/upload?name=a.jpg", &[&token], &photo);
     let file = text(&uploaded.json()["file"]);
-    let own = format!("/v1/me/files/{file}");
+    let own = format!("/v2/me/files/{file}");
     let read = |path: &str| call(&site, &token, &format!("GET {path}"), &Value::Null);
     wait_until("it is processed", || read(&own)["state"] == "ready");
     let [custom, private, deleted] = [48, 32, 16].map(|width| {
         let signed =
-            text(&read(&format!("/v1/users/{user}/files/{file}/address?width={width}"))["address"]);
+            text(&read(&format!("/v2/users/{user}/files/{file}/address?width={width}"))["address"]);
         signed.split('?').next().unwrap_or_default().to_owned()
     });
     let get =
@@ -65,7 +65,7 @@ fn pictures_are_rendered_once_and_access_is_checked() {
     }
     let post =
         json!({ "body": "", "visibility": "followers", "attachments": [{ "files": [file] }] });
-    call(&site, &token, "POST /v1/me/feed", &post);
+    call(&site, &token, "POST /v2/posts", &post);
     wait_until("it is private", || get("n2", &small, &[]).status == 404);
     assert_eq!(get("n2", &private, &[]).status, 404);
     let found = get("n2", &private, &[&token]);

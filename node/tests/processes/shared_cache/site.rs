@@ -89,7 +89,7 @@ impl Site {
     pub(super) fn order(&self, purge: &Value) {
         let headers = [&*self.operator(), "Content-Type: application/json"];
         let reply =
-            self.api("n1", "POST /v1/operator/purges", &headers, purge.to_string().as_bytes());
+            self.api("n1", "POST /v2/operator/purges", &headers, purge.to_string().as_bytes());
         assert_eq!(reply.status, 204, "{reply:?}");
     }
 

@@ -36,7 +36,7 @@ impl Site {
         cluster.settle();
         let mut site = Self { cluster, addresses: Vec::new() };
         wait_until("all nodes list their Redis port", || {
-            let listed = site.operate(Method::GET, "/v1/operator/store-ports", &Value::Null);
+            let listed = site.operate(Method::GET, "/v2/operator/store-ports", &Value::Null);
             let ports = listed["ports"].as_array().expect("a list");
             let address = |node| ports.iter().find(|it| it["node"] == node)?["address"].as_str();
             site.addresses = (1..=nodes).filter_map(address).map(str::to_owned).collect();
@@ -53,8 +53,8 @@ impl Site {
     /// Creates a store of these fields.
     pub(crate) fn create_with(&self, name: &'static str, mut store: Value) -> Store {
         store["store"] = name.into();
-        self.operate(Method::POST, "/v1/stores", &store);
-        let path = format!("/v1/stores/{name}/access-keys");
+        self.operate(Method::POST, "/v2/stores", &store);
+        let path = format!("/v2/stores/{name}/access-keys");
         let key = self.operate(Method::POST, &path, &json!({ "label": "tests" }));
         Store { name, secret: key["secret"].as_str().expect("it has a secret").to_owned() }
     }

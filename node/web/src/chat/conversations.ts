@@ -6,9 +6,6 @@ import { call, roost } from '../api/client';
 import { draft } from '../drafts';
 import { me } from '../state';
 
-/** Where a tab may still have older unsent messages. */
-const OLD_OUTBOX = 'chat outbox';
-
 const current = signal<Conversations | null>(null);
 
 /** Begins with the account that is logged in now. */
@@ -16,10 +13,6 @@ export function watchConversations() {
   if (current.value?.user === me.value?.user) return;
   current.value?.close();
   current.value = me.value ? roost.chat(me.value, unsentStorage()) : null;
-  const unsent: PendingMessage[] = JSON.parse(sessionStorage.getItem(OLD_OUTBOX) ?? '[]');
-  for (const { conversation, message } of unsent.filter((it) => it.message.author?.user === me.value?.user))
-    current.value?.outbox.add({ conversation, message: { ...message, created_at: message.sent_at } });
-  sessionStorage.removeItem(OLD_OUTBOX);
 }
 
 /** Keeps unsent messages with the drafts. */

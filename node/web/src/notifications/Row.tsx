@@ -70,8 +70,8 @@ export const Row = ({ item, isFiltered }: { item: Item; isFiltered: boolean }) =
           {did}
         </a>
         {item.excerpt && <p dir="auto">{item.excerpt}</p>}
-        <time dateTime={item.at} title={dateAndTime(item.at)}>
-          {ago(item.at)}
+        <time dateTime={item.created_at} title={dateAndTime(item.created_at)}>
+          {ago(item.created_at)}
         </time>
       </div>
       <button type="button" class="plain" aria-label={texts.value.archive(names + did)} onClick={() => archive(item)}>

@@ -15,7 +15,7 @@ const newList = () =>
       call('get', '/v2/me/notifications', { query: { limit: PAGE, ...(cursor !== null && { cursor: `${cursor}` }) } }),
     keyOf: (it) => it.notification,
     // Something new in a group brings it to the top again.
-    newsOf: (it) => it.at,
+    newsOf: (it) => it.created_at,
   });
 let [whose, list] = ['', newList()];
 
@@ -58,9 +58,9 @@ let seenUntil = '';
 let timer = 0;
 
 /** Notes that a notification is on the screen: it and all before it are seen. */
-export function see({ notification, at }: Item) {
-  if (at <= seenUntil) return;
-  seenUntil = at;
+export function see({ notification, created_at }: Item) {
+  if (created_at <= seenUntil) return;
+  seenUntil = created_at;
   clearTimeout(timer);
   timer = setTimeout(
     () => attempt(() => call('put', '/v2/me/notifications/seen', { body: { until: notification } })),

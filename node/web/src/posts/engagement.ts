@@ -37,7 +37,7 @@ export function learnEngagement(post: string, told: Partial<Engagement>) {
 /** Reads the counts of a post that a list does not have. */
 export async function readEngagement(of: Written): Promise<void> {
   const before = changes;
-  const told = await roost.live.ask<Schemas['Engagement']>('PostEngagement', { user: of.author, post: of.post });
+  const told = await roost.live.ask<Schemas['Engagement']>('ReadPostEngagement', { user: of.author, post: of.post });
   // It may not know yet what one has done meanwhile.
   if (changes !== before) return readEngagement(of);
   learnEngagement(of.post, told);

@@ -5,11 +5,9 @@ import { place } from '../address';
 import { call, follow } from '../api/client';
 import { learn } from '../people';
 import { me } from '../state';
-import { authorOf } from './address';
 import { begunComment } from './drafts';
 import { engagementOf, learnEngagement } from './engagement';
 import { removed, sentComment } from './lists';
-import { readPost } from './read';
 
 /** A post of a thread. A deleted one has no card, and leaves a gap. */
 export type ThreadItem = Schemas['ThreadItem'];
@@ -37,17 +35,15 @@ const ifThere = <Found>(found: Promise<Found>) =>
 
 /** Reads a post and those above it. One that is deleted keeps its place as long as there are comments on it. */
 export async function readThread(linked: string, post: string) {
-  const { user, handle } = await authorOf(linked, post);
-  const path = { user, post };
-  const [found, above] = await Promise.all([
-    ifThere(readPost(path)),
-    ifThere(call('get', '/v2/users/{user}/posts/{post}/ancestors', { path })),
-  ]);
-  const read: Post | null = found && { ...found, author: user, author_id: user, handle };
+  const found: Post | null = await ifThere(call('get', '/v2/posts/{post}', { path: { post } }));
+  const { user, handle } = found
+    ? { user: found.author, handle: found.handle }
+    : await call('get', '/v2/handles/{handle}', { path: { handle: linked } });
+  const above = await ifThere(call('get', '/v2/users/{user}/posts/{post}/ancestors', { path: { user, post } }));
   return {
     author: user,
     handle,
-    post: read,
+    post: found,
     above: learned(above?.items ?? []),
     hasMore: above?.has_more ?? false,
   };

@@ -40,7 +40,7 @@ async function send(method, path, headers, body) {
 
 const upstream = { routes: [{ host: 'back.example' }], servers: [{ url: `http://127.0.0.1:${server.address().port}` }] };
 const asOperator = { authorization: `Bearer ${operator}`, 'content-type': 'application/json' };
-assert.equal(await send('PUT', '/v1/operator/upstreams/back', asOperator, JSON.stringify(upstream)), 200);
+assert.equal(await send('PUT', '/v2/operator/upstreams/back', asOperator, JSON.stringify(upstream)), 200);
 const headers = { host: 'back.example' };
 await until(async () => (await send('GET', '/ready', headers)) === 204);
 

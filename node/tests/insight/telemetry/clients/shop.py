@@ -59,7 +59,7 @@ server = HTTPServer(("127.0.0.1", 0), Back)
 threading.Thread(target=server.serve_forever, daemon=True).start()
 upstream = {"routes": [{"host": "back.example"}], "servers": [{"url": f"http://127.0.0.1:{server.server_port}"}]}
 as_operator = {"authorization": f"Bearer {operator}", "content-type": "application/json"}
-assert send("PUT", "/v1/operator/upstreams/back", as_operator, json.dumps(upstream)) == 200
+assert send("PUT", "/v2/operator/upstreams/back", as_operator, json.dumps(upstream)) == 200
 until(lambda: send("GET", "/ready", {"host": "back.example"}) == 204)
 
 attributes = {"sizes": [1, 2], "share": 0.5, "db.password": "hunter2"}

@@ -316,7 +316,7 @@ export const en = {
         limit: ['Requests allowed'],
         window_seconds: ['Window in seconds'],
         by: ['Counted per', 'Without a choice, all requests share one counter.'],
-        routes: ['Routes', 'One on each line, such as POST /v2/posts or /v1/me/*. Leave it empty for all.'],
+        routes: ['Routes', 'One on each line, such as POST /v2/posts or /v2/me/*. Leave it empty for all.'],
         mode: ['Mode'],
         algorithm: ['Algorithm'],
         burst: ['Burst', 'The size of a token bucket, or the queue of a leaky bucket.'],

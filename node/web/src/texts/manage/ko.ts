@@ -302,7 +302,7 @@ export const ko: Texts = {
         limit: ['허용 요청 수'],
         window_seconds: ['기간(초)'],
         by: ['집계 기준', '고르지 않으면 모든 요청을 함께 세요.'],
-        routes: ['경로', '한 줄에 하나씩. 예: POST /v2/posts, /v1/me/*. 비워 두면 전체예요.'],
+        routes: ['경로', '한 줄에 하나씩. 예: POST /v2/posts, /v2/me/*. 비워 두면 전체예요.'],
         mode: ['모드'],
         algorithm: ['알고리즘'],
         burst: ['버스트', '토큰 버킷의 크기 또는 누출 버킷의 대기열 길이예요.'],
