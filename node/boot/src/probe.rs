@@ -20,7 +20,7 @@ contract! {
 
 /// HTTP routes of probes, for operators.
 pub fn routes() -> Vec<Route> {
-    let (path, of) = ("/v1/operator/probes/{number}", Of::Path("number"));
+    let (path, of) = ("/v2/operator/probes/{number}", Of::Path("number"));
     vec![
         Route::command::<WriteProbe>(Method::Put, path, of)
             .scope(Permission::of("cluster").unaudited()),

@@ -79,7 +79,7 @@ impl Arrival {
     /// As [`Arrival::new`]. Reads of operators begin no trace: the console's polling would use up the samples.
     pub(crate) fn of_request(gateway: &Gateway, request: &Request) -> Self {
         let is_polling =
-            request.method() == Method::GET && request.uri().path().starts_with("/v1/operator/");
+            request.method() == Method::GET && request.uri().path().starts_with("/v2/operator/");
         Self::sampled(gateway, Some(request.headers()), (!is_polling).then_some(Origin::New))
     }
 

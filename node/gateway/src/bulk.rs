@@ -20,12 +20,11 @@ use tokio::time::timeout;
 use crate::Gateway;
 use crate::admission::{Credentials, Entry};
 use crate::endpoint::Endpoint;
-use crate::idempotency::{SentKey, fingerprint};
+use crate::idempotency::SentKey;
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, Effect, HTTP_ONLY};
 use crate::reply_spool::ReplySpool;
-use crate::v2::Conversion;
 
 /// Type of the request's body, and of the answer's.
 const NDJSON: &str = "application/x-ndjson";
@@ -196,14 +195,11 @@ impl Bulk {
         let arrival = Arrival::of(gateway, arrival.trace, 0);
         gateway.authorize_route(Entry { arrival, ..entry }, &head.headers).await?;
         if let Some(key) = key {
-            let fingerprint = fingerprint(&head.method, &head.uri, line);
+            let fingerprint = endpoint.fingerprint(head, line);
             pass.set_key(Some(key.line(number)?.of(&gateway.driver, caller, fingerprint).await?));
         }
         pass.renew_deadline();
         let reply = pass.serve(endpoint, &input).await?;
-        let reply =
-            reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are no line of JSON."))?;
-        let Some(conversion) = head.extensions.get::<Arc<Conversion>>() else { return Ok(reply) };
-        Ok(conversion.apply(&reply))
+        reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are no line of JSON."))
     }
 }

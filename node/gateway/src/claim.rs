@@ -17,7 +17,6 @@ use crate::limiter::{Scope, Visitor};
 use crate::middleware::{Arrival, Panicked, REQUEST_ID, caught};
 use crate::peer::Peer;
 use crate::problem::{INTERNAL, respond};
-use crate::v2;
 
 /// An adapter for the requests in which `recognises` finds its protocol.
 pub(crate) struct Claim {
@@ -50,9 +49,6 @@ pub(crate) async fn divert(
             let mut response = Box::pin(adapt(claim.name, &claim.handler, gateway, request)).await;
             response.extensions_mut().insert(Claimed(claim.name));
             response
-        }
-        None if request.extensions().get::<v2::Mapped>().is_some() => {
-            Box::pin(v2::serve(gateway, request, next)).await
         }
         None => next.run(request).await,
     }

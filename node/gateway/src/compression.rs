@@ -3,8 +3,6 @@
 //! Answers to other methods stay plain: tokens and keys are only in those, and the length of a compressed secret tells
 //! about it (BREACH). Streams, ranges and the bytes of files do not come here.
 
-use std::sync::Arc;
-
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, ETAG, VARY};
 use axum::http::request::Parts;
@@ -14,7 +12,6 @@ use entity::Problem;
 use zlib_rs::{DeflateConfig, ReturnCode, compress_bound, compress_slice};
 
 use crate::problem::INTERNAL;
-use crate::v2::Conversion;
 
 /// Shortest body that is compressed, in bytes. A shorter one fits a packet anyway.
 const BYTES_MIN: u64 = 1024;
@@ -31,7 +28,7 @@ const GZIP_EXTRA_BYTES: usize = 12;
 /// What a request allows.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Compression {
-    /// Its method is never compressed, or its reply has yet to be converted.
+    /// Its method is never compressed.
     Never,
     /// The client does not accept gzip.
     Declined,
@@ -42,7 +39,7 @@ pub(crate) enum Compression {
 impl Compression {
     pub(crate) fn of(head: &Parts) -> Self {
         let is_read = head.method == Method::GET || head.method == Method::HEAD;
-        if !is_read || head.extensions.get::<Arc<Conversion>>().is_some() {
+        if !is_read {
             Self::Never
         } else if accepts_gzip(&head.headers) {
             Self::Gzip

@@ -87,7 +87,7 @@ impl Gateway {
 }
 
 impl AdapterRequest {
-    /// Lets the operator in as the account of `/v1/operator/accounts/{handle}`, whatever its standing, and records that
+    /// Lets the operator in as the account of `/v2/operator/accounts/{handle}`, whatever its standing, and records that
     /// in the audit log. It is only for adapters that change nothing.
     ///
     /// # Errors

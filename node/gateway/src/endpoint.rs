@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue};
 use base::custom::{Custom, VERBATIM_KEY};
+use entity::digest::DIGEST_BYTES;
 use entity::reply::Reply;
 use entity::route::Input;
 use entity::{Operating, Problem, Route, Stop};
@@ -13,7 +14,7 @@ use serde_json::{Map, Value, json};
 
 use crate::admission::Target;
 use crate::fields::{Fields, Shape, shape};
-use crate::idempotency::{SentKey, sent_key};
+use crate::idempotency::{SentKey, fingerprint, fingerprint_at, sent_key};
 use crate::json;
 use crate::keys::{API_KEY_HEADER, key_id};
 use crate::limiter::Visitor;
@@ -22,9 +23,6 @@ use crate::paging::Paging;
 use crate::problem::{BODY_UNEXPECTED, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD};
 use crate::query;
 use crate::versions::Versioned;
-
-/// What every list calls the place where a page begins.
-pub(crate) const CURSOR: &str = "cursor";
 
 /// The field that has the application's own fields.
 pub const CUSTOM: &str = "custom";
@@ -45,6 +43,8 @@ pub struct Endpoint {
     pub(crate) reply: Option<Value>,
     /// What makes the `ETag` of its reply, if it has one.
     pub(crate) versioned: Option<Versioned>,
+    /// Whether an application has declared it under `/v2`. The same path under `/v1` may then be another route.
+    pub(crate) has_own_prefix: bool,
     shapes: BTreeMap<String, Shape>,
     paging: Option<Paging>,
     /// Whether its field [`CUSTOM`] is a [`Custom`]. An application may give the name to another type.
@@ -53,11 +53,11 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// Reads the schemas of a route. What they refer to is left with `generator`.
-    pub(crate) fn new(route: Route, generator: &mut SchemaGenerator) -> Self {
+    pub(crate) fn new(route: Route, is_built_in: bool, generator: &mut SchemaGenerator) -> Self {
         let (mut fields, description) = Fields::of(&route, generator);
         let mut reply = (route.reply)(generator).to_value();
         open(&mut reply);
-        let paging = Paging::of(&route, &fields, &reply);
+        let paging = Paging::of(&route, is_built_in, &fields, &reply);
         fields.properties.extend(paging.iter().flat_map(|it| it.describe(&mut reply)));
         let reply = Some(reply).filter(|it| it.get("type").is_none_or(|it| it != "null"));
         let takes_custom = fields.properties.get(CUSTOM).is_some_and(|field| {
@@ -67,7 +67,31 @@ impl Endpoint {
         let definitions = generator.definitions();
         let shapes = fields.properties.iter();
         let shapes = shapes.map(|(name, it)| (name.clone(), shape(it, definitions))).collect();
-        Self { route, fields, description, reply, versioned: None, shapes, paging, takes_custom }
+        Self {
+            route,
+            fields,
+            description,
+            reply,
+            versioned: None,
+            has_own_prefix: false,
+            shapes,
+            paging,
+            takes_custom,
+        }
+    }
+
+    /// The first paragraph of its description, as one line.
+    pub fn summary(&self) -> String {
+        self.description.split("\n\n").next().unwrap_or_default().replace('\n', " ")
+    }
+
+    /// The [`fingerprint`] of a request to it.
+    pub(crate) fn fingerprint(&self, head: &Parts, body: &[u8]) -> [u8; DIGEST_BYTES] {
+        if self.has_own_prefix {
+            fingerprint_at(head.uri.path(), &head.method, &head.uri, body)
+        } else {
+            fingerprint(&head.method, &head.uri, body)
+        }
     }
 
     /// Runs the operation once, as [`Route::run`] does, and makes a page of a list that makes none itself.
@@ -208,7 +232,6 @@ impl Endpoint {
         parts: impl Iterator<Item = (String, String)>,
         fields: Map<String, Value>,
     ) -> Result<Input, Problem> {
-        let fields = self.renamed(fields)?;
         let is_known = |name: &str| self.shapes.contains_key(name) && !self.is_part(name);
         if let Some(name) = fields.keys().find(|it| !is_known(it)) {
             return Err(self.unknown(name, self.place()));
@@ -229,20 +252,7 @@ impl Endpoint {
         Ok(input)
     }
 
-    /// Calls `cursor` what the operation calls it.
-    fn renamed(&self, mut fields: Map<String, Value>) -> Result<Map<String, Value>, Problem> {
-        let Some(own) = self.route.cursor else { return Ok(fields) };
-        if let Some(cursor) = fields.remove(CURSOR)
-            && fields.insert(own.to_owned(), cursor).is_some()
-        {
-            let detail = format!("{CURSOR:?} and {own:?} are the same. Send one of them.");
-            return Err(INVALID_INPUT.because(detail));
-        }
-        Ok(fields)
-    }
-
     fn shape(&self, name: &str) -> Shape {
-        let name = self.route.cursor.filter(|_| name == CURSOR).unwrap_or(name);
         self.shapes.get(name).copied().unwrap_or(Shape::Text)
     }
 
@@ -272,7 +282,7 @@ mod tests {
         let mut generator = SchemaGenerator::default();
         let routes = actors::services().into_iter().flat_map(|it| it.routes);
         let routes = routes.chain(cluster::operator::routes());
-        routes.map(|it| Endpoint::new(it, &mut generator)).collect()
+        routes.map(|it| Endpoint::new(it, true, &mut generator)).collect()
     }
 
     /// The first two bytes choose the route; the rest is its body, or its query string behind parts of

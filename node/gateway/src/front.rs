@@ -1,5 +1,5 @@
 //! Front of the gateway, before routing and middleware. It diverts requests to other sites, whose cookies and headers
-//! are not ours to change, and sheds load, which has to cost little.
+//! are not ours to change, rewrites the prefix `/v1`, and sheds load, which has to cost little.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -17,11 +17,11 @@ use tower_service::Service;
 
 use crate::Gateway;
 use crate::arrival::Arrival;
-use crate::claim::{HostClaim, refuse, serve_host};
+use crate::claim::{Claim, HostClaim, refuse, serve_host};
 use crate::cors::cors;
 use crate::endpoint::Endpoint;
 use crate::peer::Peer;
-use crate::v2::{Mapped, Sections};
+use crate::prefix::Prefixes;
 
 /// The route of a request that was shed here, in metrics.
 const SHED: &str = "shed";
@@ -35,17 +35,20 @@ struct State {
     claims: Vec<HostClaim>,
     /// The sections of the API without a route of the operator. Requests to the others are shed after routing.
     sheddable: BTreeSet<&'static str>,
-    v2: Sections,
+    /// The claims behind routing. Their protocols sign or name things by the path, so it stays as it was sent.
+    path_claims: Arc<[Claim]>,
+    prefixes: Prefixes,
     routes: Router,
 }
 
 /// Puts the front before the routes.
 pub(crate) fn before(
     routes: Router,
-    gateway: Arc<Gateway>,
+    gateway: &Arc<Gateway>,
     claims: Vec<HostClaim>,
+    path_claims: Arc<[Claim]>,
     endpoints: &[Arc<Endpoint>],
-    v2: &Sections,
+    prefixes: Prefixes,
 ) -> Router {
     let sections = |of_operator| -> BTreeSet<_> {
         let chosen =
@@ -53,13 +56,14 @@ pub(crate) fn before(
         chosen.filter_map(|it| section(it.route.path)).collect()
     };
     let sheddable = &sections(false) - &sections(true);
-    let state = State { gateway, claims, sheddable, v2: v2.clone(), routes };
+    let gateway = Arc::clone(gateway);
+    let state = State { gateway, claims, sheddable, path_claims, prefixes, routes };
     Router::new().fallback_service(Front(Arc::new(state)))
 }
 
 /// The first name of a path of the API.
 fn section(path: &str) -> Option<&str> {
-    path.strip_prefix("/v1/")?.split('/').next()
+    path.strip_prefix("/v2/")?.split('/').next()
 }
 
 impl Service<Request> for Front {
@@ -85,9 +89,12 @@ impl Service<Request> for Front {
         if let Some(redirect) = crate::plain_port::divert(&request) {
             return Box::pin(ready(Ok(redirect)));
         }
-        if let Some(uri) = state.v2.first_uri(request.uri()) {
-            *request.uri_mut() = uri;
-            request.extensions_mut().insert(Mapped);
+        if let Some(uri) = state.prefixes.rewrite_uri(request.uri()) {
+            let (mut head, body) = request.into_parts();
+            if !state.path_claims.iter().any(|it| (it.recognises)(&head)) {
+                head.uri = uri;
+            }
+            request = Request::from_parts(head, body);
         }
         if section(request.uri().path()).is_some_and(|it| state.sheddable.contains(it))
             && let Err(problem) = state.gateway.scheduler.check_room()

@@ -241,10 +241,20 @@ fn scope(caller: &Caller, text: &str) -> Id {
     }
 }
 
-/// Digest of everything that a request says; a slash behind its path says nothing. Lengths stand before the parts, so that no two
-/// requests run together into one.
+/// Digest of everything that a request says. It is the same under both prefixes of the API.
 pub fn fingerprint(method: &Method, uri: &Uri, body: &[u8]) -> [u8; DIGEST_BYTES] {
-    let path = uri.path().strip_suffix('/').unwrap_or(uri.path());
+    fingerprint_at(&crate::prefix::stable(uri.path()), method, uri, body)
+}
+
+/// As [`fingerprint`], with this path; a slash behind it says nothing. Lengths stand before the parts, so that no two
+/// requests run together into one.
+pub(crate) fn fingerprint_at(
+    path: &str,
+    method: &Method,
+    uri: &Uri,
+    body: &[u8],
+) -> [u8; DIGEST_BYTES] {
+    let path = path.strip_suffix('/').unwrap_or(path);
     let parts = [method.as_str(), path, uri.query().unwrap_or_default()].map(str::as_bytes);
     let mut bytes = Vec::with_capacity(body.len() + 256);
     for part in parts.into_iter().chain([body]) {
@@ -348,5 +358,7 @@ mod tests {
             assert!(all[i + 1..].iter().all(|other| one != other), "{i}");
         }
         assert_eq!(print(Method::POST, "/a/?b", "b"), all[5]);
+        let stored = fingerprint_at("/v1/a", &Method::POST, &Uri::from_static("/v1/a"), b"");
+        assert_eq!(print(Method::POST, "/v2/a", ""), stored);
     }
 }

@@ -38,7 +38,7 @@
 //! | [`passwords`], [`signer`] | password hashing; signatures of addresses |
 //! | `bulk`, `reply_spool` | bulk requests as NDJSON, and their unread replies |
 //! | [`answer`], [`problem`] | responses: JSON, redirects, ranges; problem details |
-//! | `v2` | the same routes under `/v2`, with uniform replies |
+//! | `prefix` | `/v1` as another spelling of `/v2` |
 //! | `compression` | gzip for long responses |
 //! | [`safety`] | no passwords without TLS |
 //! | [`site`] | name, rules and contact of the site |
@@ -119,6 +119,7 @@ pub mod picture_memory;
 pub mod plain_port;
 pub mod plugin;
 pub mod ports;
+mod prefix;
 pub mod problem;
 pub mod query;
 mod raw_query;
@@ -137,7 +138,6 @@ mod stream;
 pub mod subcommands;
 mod tls;
 mod trace;
-mod v2;
 mod versions;
 pub mod write_check;
 

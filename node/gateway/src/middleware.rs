@@ -34,9 +34,11 @@ pub const SANDBOX: HeaderValue =
 /// Longest value of one header, in bytes. A token has 122.
 pub(crate) const HEADER_BYTES_MAX: usize = 8 * 1024;
 
+type LayerState = (Arc<Gateway>, Arc<[Claim]>);
+
 /// Runs all middleware as one layer: for each request, a layer of axum clones all the layers behind it.
 pub(crate) async fn layer(
-    State(state): State<Arc<(Arc<Gateway>, Vec<Claim>)>>,
+    State(state): State<Arc<LayerState>>,
     Extension(remote): Extension<Remote>,
     request: Request,
     next: Next,

@@ -1,23 +1,24 @@
 //! `OpenAPI` 3.1 document, generated from the routes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster::limits::{IDEMPOTENCY_KEY_TTL, OUTSIDE_KEYS_MAX};
 use entity::kind::APPLICATION_TAGS;
 use entity::operation::NO_ACCOUNT;
-use entity::reply::ReplyForm;
 use entity::route::Access;
 use entity::{Method, Route};
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
-use crate::endpoint::{CURSOR, Endpoint};
-use crate::generators::simplify_schemas;
+use crate::endpoint::Endpoint;
+use crate::generators::{simplify_operations, simplify_schemas};
 use crate::idempotency::KEY_CHARS_MAX;
 use crate::keys::Declarations;
 use crate::open_schemas::open_definitions;
+use crate::paging::{CURSOR, ITEMS, NEXT};
+use crate::prefix::stable;
 use crate::responses::{of_route, problem_schema};
 
 /// Where schemas that others refer to are.
@@ -31,6 +32,8 @@ pub struct Description {
     /// Fields at the top of the document, whose names begin with `x-`.
     pub extensions: Map<String, Value>,
     paths: BTreeMap<String, Map<String, Value>>,
+    /// The paths that the router has, as they are declared.
+    pub(crate) mounted: BTreeSet<String>,
 }
 
 impl Description {
@@ -41,6 +44,7 @@ impl Description {
             generator: settings.into_generator(),
             extensions: Map::new(),
             paths: BTreeMap::new(),
+            mounted: BTreeSet::new(),
         }
     }
 
@@ -52,6 +56,12 @@ impl Description {
     /// Whether a service or an earlier part serves this path.
     pub fn has(&self, path: &str) -> bool {
         self.paths.contains_key(path)
+    }
+
+    /// Notes a path of the router.
+    pub(crate) fn mount(&mut self, path: &str) {
+        self.mounted.insert(path.to_owned());
+        self.path(path);
     }
 
     /// The operations at a path, which is in the document from now on. `OpenAPI` has no mark for the rest of a path.
@@ -84,7 +94,7 @@ pub(crate) fn document(
     for (path, method, operation) in description.operations() {
         let name = operation["operationId"].as_str().unwrap_or_default();
         if endpoints.iter().any(|it| it.route.name == name && operation_id(it, endpoints) == name) {
-            let id = qualified(name, &method, path);
+            let id = qualified(name, &method, &stable(path));
             operation["operationId"] = id.into();
         }
     }
@@ -93,7 +103,7 @@ pub(crate) fn document(
         let method = endpoint.route.method.name().to_lowercase();
         description.add(endpoint.route.path, &method, operation(endpoint, endpoints));
     }
-    let Description { mut generator, extensions, paths } = description;
+    let Description { mut generator, extensions, paths, .. } = description;
     let mut definitions = generator.take_definitions(true);
     let fields = endpoints.iter().flat_map(|it| it.fields.properties.values());
     open_definitions(&mut definitions, fields);
@@ -126,38 +136,41 @@ pub(crate) fn document(
         document[name] = extension;
     }
     simplify_schemas(&mut document);
+    require_next(&mut document);
+    simplify_operations(&mut document);
     document
 }
 
-/// A document that has only the replies and cursors of the endpoints. It takes a fraction of the time of [`document`].
-pub(crate) fn replies(endpoints: &[Arc<Endpoint>], description: &Description) -> Value {
-    let mut outline = Description { paths: description.paths.clone(), ..Description::new() };
-    for Endpoint { route, fields, reply, .. } in endpoints.iter().map(Arc::as_ref) {
-        let Some(schema) = reply.as_ref().filter(|_| matches!(route.form, ReplyForm::Json)) else {
-            continue;
-        };
-        let mut operation = json!({});
-        operation["responses"]["200"]["content"]["application/json"]["schema"] = schema.clone();
-        if !route.method.has_body()
-            && fields.properties.contains_key(route.cursor.unwrap_or(CURSOR))
-        {
-            operation["parameters"] = json!([{ "name": CURSOR }]);
+/// Marks `next` as required in the reply of each list. As an `Option` it is not, although it is always sent.
+fn require_next(document: &mut Value) {
+    let mut replies = Vec::new();
+    for (path, methods) in document["paths"].as_object().into_iter().flatten() {
+        let mut parameters = methods["get"]["parameters"].as_array().into_iter().flatten();
+        if parameters.any(|it| it["name"] == CURSOR) {
+            let path = path.replace('~', "~0").replace('/', "~1");
+            let inline =
+                format!("/paths/{path}/get/responses/200/content/application~1json/schema");
+            let reference = document.pointer(&inline).and_then(|it| it["$ref"].as_str());
+            replies.push(reference.map_or(inline, |it| it.trim_start_matches('#').to_owned()));
         }
-        outline.add(route.path, &route.method.name().to_lowercase(), operation);
     }
-    let mut document = json!({});
-    document["paths"] = outline.paths.into_iter().collect();
-    document["components"]["schemas"] = description.generator.definitions().clone().into();
-    document
+    for pointer in replies {
+        if let Some(reply) = document.pointer_mut(&pointer)
+            && [ITEMS, NEXT]
+                .iter()
+                .all(|name| reply.get("properties").is_some_and(|it| it.get(name).is_some()))
+        {
+            let required = reply["required"].as_array().into_iter().flatten();
+            let required: BTreeSet<_> = required.filter_map(Value::as_str).chain([NEXT]).collect();
+            reply["required"] = json!(required);
+        }
+    }
 }
 
 fn operation(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Value {
     let route = &endpoint.route;
-    let (summary, _) =
-        endpoint.description.split_once("\n\n").unwrap_or((&endpoint.description, ""));
     let mut operation = json!({
         "operationId": operation_id(endpoint, all),
-        "summary": summary.replace('\n', " "),
         "description": endpoint.description,
         "tags": [tag(route)],
         "security": route_security(route),
@@ -188,7 +201,8 @@ pub(crate) fn operation_id(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> String
     if namesakes.filter(|it| is_own(&it.route) || !is_own(route)).count() == 1 {
         return route.name.to_owned();
     }
-    qualified(route.name, route.method.name(), route.path)
+    let path = if endpoint.has_own_prefix { route.path.into() } else { stable(route.path) };
+    qualified(route.name, route.method.name(), &path)
 }
 
 fn qualified(name: &str, method: &str, path: &str) -> String {
@@ -236,15 +250,9 @@ fn parameters(endpoint: &Endpoint) -> Vec<Value> {
         for (name, schema) in properties.iter().filter(|it| !endpoint.is_part(it.0)) {
             let required = endpoint.fields.required.contains(name);
             let schema = without_null(schema.clone());
-            let mut parameter =
-                json!({ "name": name, "in": "query", "required": required, "schema": schema });
-            if route.cursor == Some(name) {
-                let mut cursor = parameter.clone();
-                cursor["name"] = CURSOR.into();
-                parameters.push(cursor);
-                parameter["deprecated"] = true.into();
-            }
-            parameters.push(parameter);
+            parameters.push(
+                json!({ "name": name, "in": "query", "required": required, "schema": schema }),
+            );
         }
     }
     for (name, field) in &route.headers {
@@ -319,11 +327,11 @@ mod tests {
     fn a_token_is_optional_where_only_some_inputs_need_it() {
         let routes: Vec<_> = actors::services().into_iter().flat_map(|it| it.routes).collect();
         let at = |path: &str| routes.iter().find(|it| it.path == path).map(route_security);
-        for path in ["/v1/search", "/v1/drive/entries"] {
+        for path in ["/v2/search", "/v2/drive/entries"] {
             assert_eq!(at(path), Some(json!([{}, { "account": [] }])), "{path}");
         }
         let either = json!([{ "account": [] }, { "operator": [] }]);
-        assert_eq!(at("/v1/moderation/cases"), Some(either));
+        assert_eq!(at("/v2/moderation/cases"), Some(either));
     }
 
     #[test]

@@ -23,7 +23,6 @@ use crate::problem::{
     DUPLICATE_PARAMETER, INTERNAL, INVALID_INPUT, MALFORMED_QUERY, late, respond,
 };
 use crate::responses::of_page;
-use crate::v2::{ITEMS, MARK};
 
 /// A page, as the `OpenAPI` document describes it.
 #[derive(Clone, Debug)]
@@ -42,7 +41,7 @@ pub struct Page {
     pub schema: Value,
     /// Its problems, besides those of all pages.
     pub problems: &'static [ProblemClass],
-    /// The field of its JSON that is a list, for which it takes `limit` and `cursor`.
+    /// The field of its JSON that is a list, usually `items`, for which it takes `limit` and `cursor`.
     pub list: Option<&'static str>,
 }
 
@@ -58,7 +57,6 @@ impl Page {
         let (mut schema, mut problems) = (self.schema.clone(), self.problems.to_vec());
         let mut parameters = Vec::new();
         if let Some(list) = self.list {
-            schema["properties"][list][MARK] = ITEMS.into();
             problems.extend([DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY]);
             let parameter = |(name, schema): (String, Value)| json!({ "name": name, "in": "query", "required": false, "schema": schema });
             parameters.extend(Paging::whole(list).describe(&mut schema).into_iter().map(parameter));
@@ -135,11 +133,14 @@ impl Mount<'_> {
 /// Cuts the response of a list to what a query string asks for.
 async fn cut(list: &str, query: &str, response: Response) -> Result<Response, Problem> {
     let wanted = Wanted::in_query(query)?;
-    if wanted.is_all() {
-        return Ok(response);
-    }
     let (head, body) = response.into_parts();
     let unread = |error| INTERNAL.because(format!("The list was not read: {error}"));
     let whole = to_bytes(body, usize::MAX).await.map_err(unread)?;
-    Ok(Response::from_parts(head, Body::from(Paging::whole(list).cut(&whole, wanted).to_string())))
+    let paging = Paging::whole(list);
+    let page = if wanted.is_all() {
+        paging.uncut(&String::from_utf8_lossy(&whole))
+    } else {
+        paging.cut(&whole, wanted).to_string()
+    };
+    Ok(Response::from_parts(head, Body::from(page)))
 }

@@ -17,7 +17,6 @@ use serde::de::DeserializeOwned;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value, json};
 
-use crate::endpoint::CURSOR;
 use crate::fields::{Fields, Shape};
 use crate::problem::INVALID_INPUT;
 use crate::query;
@@ -25,8 +24,14 @@ use crate::query;
 /// What every list calls the most items of a page.
 const LIMIT: &str = "limit";
 
+/// What every list calls the place where a page begins.
+pub(crate) const CURSOR: &str = "cursor";
+
+/// What every list calls its array.
+pub(crate) const ITEMS: &str = "items";
+
 /// What every list calls the cursor of the next page.
-const NEXT: &str = "next";
+pub(crate) const NEXT: &str = "next";
 
 /// How the gateway makes the pages of a list.
 #[derive(Clone, Debug)]
@@ -34,6 +39,8 @@ pub(crate) struct Paging {
     /// The field of the reply that has the items.
     items: String,
     source: Source,
+    /// Whether a reply that is not cut gets `"next": null`.
+    adds_next: bool,
 }
 
 /// What a service answers.
@@ -57,20 +64,29 @@ pub(crate) struct Wanted {
 impl Paging {
     /// For a field that has all of a list.
     pub(crate) fn whole(items: &str) -> Self {
-        Self { items: items.to_owned(), source: Source::Whole }
+        Self { items: items.to_owned(), source: Source::Whole, adds_next: items == ITEMS }
     }
 
-    /// None if the route is no list, or makes its pages itself.
-    pub(crate) fn of(route: &Route, fields: &Fields, reply: &Value) -> Option<Self> {
+    /// None if the route is no list, or makes its pages itself. Only in a built-in route does `items` alone make a
+    /// list: the cart of an application has items too.
+    pub(crate) fn of(
+        route: &Route,
+        is_built_in: bool,
+        fields: &Fields,
+        reply: &Value,
+    ) -> Option<Self> {
         let takes = |name| fields.properties.contains_key(name);
-        let source = match (takes(LIMIT), takes(route.cursor.unwrap_or(CURSOR))) {
+        let source = match (takes(LIMIT), takes(CURSOR)) {
             _ if route.method != Method::Get || route.form != ReplyForm::Json => return None,
             (true, true) => return None,
             (true, false) => Source::Top,
             (false, true) => Source::Fixed(route.item_cursor?),
             (false, false) => Source::Whole,
         };
-        Some(Self { items: route.list.or_else(|| list_in(reply))?.to_owned(), source })
+        let has_items = is_built_in && reply["properties"][ITEMS]["type"] == "array";
+        let items = if has_items { ITEMS } else { list_in(reply)? };
+        let adds_next = items == ITEMS && reply["properties"].get(NEXT).is_none();
+        Some(Self { items: items.to_owned(), source, adds_next })
     }
 
     /// Adds `next` to the schema of the reply, and yields the schemas of the fields that the gateway takes.
@@ -101,6 +117,10 @@ impl Paging {
             Reply::Json(reply) if !wanted.is_all() => {
                 Reply::Json(self.cut(reply.get().as_bytes(), wanted))
             }
+            Reply::Json(reply) if self.adds_next => {
+                let reply = RawValue::from_string(self.uncut(reply.get()));
+                Reply::Json(reply.expect("a list answers with an object"))
+            }
             reply @ (Reply::Json(_) | Reply::Redirect(_) | Reply::Content(_)) => reply,
         })
     }
@@ -119,6 +139,12 @@ impl Paging {
             input.to_mut().fields.insert(LIMIT.into(), count.min(PageLimit::MAX.items()).into());
         }
         Ok(wanted)
+    }
+
+    /// The reply with all of the list, as its last page.
+    pub(crate) fn uncut(&self, reply: &str) -> String {
+        let fields = reply.strip_suffix('}').filter(|_| self.adds_next);
+        fields.map_or_else(|| reply.to_owned(), |it| format!(r#"{it},"{NEXT}":null}}"#))
     }
 
     /// The reply with the items that are wanted, as they are written, and with `next`.
@@ -179,11 +205,14 @@ impl Wanted {
     }
 }
 
-/// The array of a reply that has nothing else, or only one array and `next`.
+/// The array of a reply that has nothing else, or only one array and `next`. The next times of a schedule are no list.
 fn list_in(reply: &Value) -> Option<&str> {
     let properties: &Map<String, Value> = reply["properties"].as_object()?;
     let mut arrays = properties.iter().filter(|(_, schema)| schema["type"] == "array");
-    let (name, _) = arrays.next().filter(|(name, _)| *name != NEXT && arrays.next().is_none())?;
+    let (name, _) = arrays.next().filter(|_| arrays.next().is_none())?;
+    if name == NEXT || name == "upcoming" {
+        return None;
+    }
     (properties.len() == 1 || properties.contains_key(NEXT)).then_some(name)
 }
 
@@ -232,8 +261,14 @@ mod tests {
     }
 
     #[test]
+    fn whole_items_are_a_last_page() {
+        assert_eq!(Paging::whole(ITEMS).uncut(r#"{"items":[]}"#), r#"{"items":[],"next":null}"#);
+        assert_eq!(Paging::whole("carts").uncut(r#"{"carts":[]}"#), r#"{"carts":[]}"#);
+    }
+
+    #[test]
     fn a_page_of_a_fixed_size_goes_on_behind_its_last_item() {
-        let paging = Paging { items: "all".into(), source: Source::Fixed("id") };
+        let paging = Paging { items: "all".into(), source: Source::Fixed("id"), adds_next: false };
         let cases =
             [(3, None, Some(2)), (3, Some(3), Some(2)), (2, Some(2), Some(2)), (2, None, None)];
         for (count, own, next) in cases {

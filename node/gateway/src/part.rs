@@ -124,7 +124,7 @@ impl Mount<'_> {
     {
         let (gateway, handler) = (Arc::clone(&self.gateway), handler(state, serve));
         let serve = async move |request: Request| adapt(at.name, &handler, &gateway, request).await;
-        self.description.path(at.path);
+        self.description.mount(at.path);
         self.insert_route(at.path, on(at.method, serve));
     }
 
@@ -161,7 +161,7 @@ impl Mount<'_> {
 
     /// Adds a handler of axum, whose requests are not counted in the metrics. A slash behind the path leads there too.
     pub fn route(&mut self, path: &str, served: MethodRouter) {
-        self.description.path(path);
+        self.description.mount(path);
         self.insert_route(path, served.clone());
         if path != "/" {
             self.insert_route(&format!("{path}/"), served);

@@ -6,12 +6,12 @@ use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{Extension, Request};
 use axum::middleware::from_fn_with_state;
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter, on, put};
 use base::limits::api::SetLimit;
-use base::limits::defaults::defaults;
 use boot::secret::{OperatorToken, Secret};
 use bytes::Bytes;
 use config::{Config, Network, SettingError};
@@ -20,6 +20,7 @@ use job_runner::Worker;
 use runtime::client::Client;
 use tokio::sync::watch;
 
+use crate::adapter::AdapterRequest;
 use crate::audit::Recorder;
 use crate::authentication::{Authenticator, NOTHING};
 use crate::batcher::CommandBatcher;
@@ -28,19 +29,21 @@ use crate::cookie;
 use crate::cors::Origins;
 use crate::driver::Driver;
 use crate::endpoint::Endpoint;
+use crate::front;
 use crate::keys::{Declarations, KeyCache};
-use crate::limiter::{Alias, KnownRoutes, Limiter};
+use crate::limiter::{KnownRoutes, Limiter, is_default};
 use crate::metrics::Metrics;
 use crate::middleware::{self, Arrival};
 use crate::openapi::{self, Description};
+use crate::page::Page;
 use crate::part::{Configured, Mount, OpenError};
 use crate::ports::Ports;
+use crate::prefix::{Prefixes, is_application, move_routes, stable};
 use crate::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
 use crate::safety::{PlainNetworks, Safety, is_local};
 use crate::scheduler::Scheduler;
 use crate::serve::{PathParts, serve};
 use crate::site::{self, Registration, Site};
-use crate::v2::{self, Derived, Lazy, Sections};
 
 /// The state that all requests share.
 #[derive(Debug)]
@@ -74,8 +77,11 @@ pub struct Gateway {
     pub(crate) spooled_reply_bytes: Arc<AtomicUsize>,
     /// Set when all parts are open, as the document is.
     declarations: OnceLock<Declarations>,
-    openapi: OnceLock<Lazy<Derived>>,
+    /// It costs more than all else at the start of a gateway, so it is made for its first reader.
+    openapi: OnceLock<Lazy<Bytes>>,
 }
+
+type Lazy<T> = LazyLock<T, Box<dyn FnOnce() -> T + Send>>;
 
 /// The services and dependencies of a gateway.
 pub struct Setup {
@@ -114,15 +120,9 @@ impl Gateway {
     ///
     /// A setting of the site is refused, a part does not open, or a path is malformed or taken.
     pub fn open(mut setup: Setup, config: &Config, secret: &Secret) -> Result<Opened, OpenError> {
-        let (mut description, mut endpoints, mut channels) =
-            (Description::new(), Vec::new(), Vec::new());
-        for service in setup.services.drain(..) {
-            let endpoint = |route| Endpoint::new(route, &mut description.generator);
-            endpoints.extend(service.routes.into_iter().map(endpoint));
-            channels.extend(service.channels);
-        }
-        crate::versions::assign(&mut endpoints);
-        let endpoints: Vec<_> = endpoints.into_iter().map(Arc::new).collect();
+        let mut description = Description::new();
+        let channels = setup.services.iter_mut().flat_map(|it| it.channels.drain(..)).collect();
+        let endpoints = endpoints_of(std::mem::take(&mut setup.services), &mut description);
         let gateway = Arc::new(Self::new(&setup, &endpoints, config, secret)?);
         let (figures, workers, routes, claims, host_claims, provided) = Default::default();
         let connections = ConnectionTracker::new(config);
@@ -154,37 +154,39 @@ impl Gateway {
         for Configured(open) in setup.parts {
             open(&mut node)?;
         }
-        v2::add_page(&mut node);
+        add_document(&mut node);
+        share_paths_of_protocols(&mut node, &endpoints);
         if let Some(error) = node.route_error.take() {
             return Err(error);
         }
 
-        let sections = sections(&mut node.description, &endpoints);
-        gateway.set_routes(aliases(&mut node.description, &endpoints, &sections));
+        let prefixes = Prefixes::new(&mut node.description);
+        gateway.set_routes(&routes_of(&mut node.description, &endpoints), &prefixes)?;
         node.declarations.complete(&gateway.endpoints, &mut node.description);
         gateway.declarations.get_or_init(|| node.declarations);
         let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
             node;
-        let site = Arc::new(gateway.site.clone());
+        let (site, claims) = (Arc::new(gateway.site.clone()), Arc::<[_]>::from(claims));
+        let state = Arc::new((Arc::clone(&gateway), Arc::clone(&claims)));
         let app = routes
             .fallback(async move |Extension(arrival): Extension<Arrival>, request: Request| {
                 fallback(&request, &site)
                     .unwrap_or_else(|| respond(&NOT_FOUND.because(NOTHING), arrival.trace))
             })
             .method_not_allowed_fallback(method_not_allowed)
-            .layer(from_fn_with_state(Arc::new((Arc::clone(&gateway), claims)), middleware::layer))
+            .layer(from_fn_with_state(state, middleware::layer))
             .with_state(());
-        let app =
-            crate::front::before(app, Arc::clone(&gateway), host_claims, &endpoints, &sections);
+        let app = front::before(app, &gateway, host_claims, claims, &endpoints, prefixes);
         let release = gateway.client.node().registry().catalog().map(|it| it.release);
-        let derived = move || Derived::new(endpoints, description, release, sections);
-        gateway.openapi.get_or_init(|| LazyLock::new(Box::new(derived)));
+        let document =
+            move || Bytes::from(openapi::document(&endpoints, description, release).to_string());
+        gateway.openapi.get_or_init(|| LazyLock::new(Box::new(document)));
         node.opened.send_replace(Some(app.clone()));
         let batcher = gateway.driver.batcher.clone();
         Ok(Opened { gateway, router: app, batcher, workers, provided, connections })
     }
 
-    /// The endpoint with this `operationId` in either `OpenAPI` document.
+    /// The endpoint with this name of its route, or with this `operationId`.
     pub fn endpoint_named(&self, name: &str) -> Option<&Arc<Endpoint>> {
         self.endpoints.get(name).or_else(|| {
             let route = crate::generators::renamed_route(name)?;
@@ -194,11 +196,7 @@ impl Gateway {
 
     /// The `OpenAPI` document, as JSON. The first call makes it: the threads for blocking work would starve on a busy node.
     pub fn openapi(&self) -> Bytes {
-        self.derived().documents.v1.clone()
-    }
-
-    pub(crate) fn derived(&self) -> &Derived {
-        LazyLock::force(self.openapi.get().expect("requests come when all parts are open"))
+        LazyLock::force(self.openapi.get().expect("requests come when all parts are open")).clone()
     }
 
     /// Verifies the keys of the keyring.
@@ -222,7 +220,7 @@ impl Gateway {
         if !authenticator.has_accounts {
             site.registration = Registration::Closed;
             // The default rules for log-ins would apply to the application's own routes at their paths.
-            limits.retain(|it| it.routes.is_empty() || !defaults().contains(it));
+            limits.retain(|it| it.routes.is_empty() || !is_default(it));
         }
         let Safety { plain_networks, stale_read_seconds, .. } = Safety::read(config)?;
         site.takes_plain_passwords = plain_networks.is_unbounded()
@@ -261,47 +259,48 @@ impl Gateway {
     }
 }
 
-fn sections(description: &mut Description, endpoints: &[Arc<Endpoint>]) -> Sections {
-    let mut paths: Vec<&str> = endpoints.iter().map(|it| it.route.path).collect();
-    for (path, method, operation) in description.operations() {
-        // A section with only keyless writes is another product's protocol, such as OTLP, and `/v1` is its version.
-        let mut parameters = operation["parameters"].as_array().into_iter().flatten();
-        if method == "GET"
-            || path.starts_with("/v2/")
-            || parameters.any(|it| it["name"] == "Idempotency-Key")
-        {
-            paths.push(path);
+fn endpoints_of(mut services: Vec<Service>, description: &mut Description) -> Vec<Arc<Endpoint>> {
+    let are_built_in: Vec<_> = services.iter().map(|it| !is_application(it)).collect();
+    let own_paths = move_routes(&mut services);
+    let mut endpoints = Vec::new();
+    for (service, is_built_in) in services.into_iter().zip(are_built_in) {
+        for route in service.routes {
+            let mut endpoint = Endpoint::new(route, is_built_in, &mut description.generator);
+            endpoint.has_own_prefix = own_paths.contains(endpoint.route.path);
+            endpoints.push(endpoint);
         }
     }
-    Sections::of(&paths)
+    crate::versions::assign(&mut endpoints);
+    endpoints.into_iter().map(Arc::new).collect()
 }
 
-fn aliases(
-    description: &mut Description,
-    endpoints: &[Arc<Endpoint>],
-    sections: &Sections,
-) -> Vec<Alias> {
-    let mut all = Vec::new();
-    let mut add = |route: &str, other: &str| {
-        let second = other
-            .split_once(' ')
-            .and_then(|(method, path)| Some(format!("{method} {}", sections.second_path(path)?)));
-        let names = second.into_iter().chain([other.to_owned()]);
-        all.extend(names.map(|name| Alias { route: route.to_owned(), name }));
-    };
-    for (path, method, _) in description.operations() {
-        let route = format!("{method} {path}");
-        add(&route, &route);
+/// Serves the document under the prefix of the API too.
+fn add_document(node: &mut Mount<'_>) {
+    let page = Page::json("ReadV2Document", "/v2/openapi.json", "Describes all routes.");
+    if !node.description.has(page.path) {
+        node.page(&page, async |request: AdapterRequest| {
+            Ok(Response::new(Body::from(request.gateway.openapi())))
+        });
     }
-    for endpoint in endpoints {
-        let route = format!("{} {}", endpoint.route.method.name(), endpoint.route.path);
-        add(&route, &route);
-        if let Some(successor) = endpoint.route.successor {
-            add(&route, successor);
-            add(successor, &route);
+}
+
+/// Serves a route under `/v1` too where a protocol has that path, since requests to it are not rewritten.
+fn share_paths_of_protocols(node: &mut Mount<'_>, endpoints: &[Arc<Endpoint>]) {
+    for endpoint in endpoints.iter().filter(|it| !it.has_own_prefix) {
+        let path = stable(endpoint.route.path);
+        if path != endpoint.route.path && node.description.mounted.contains(&*path) {
+            let served = serving(&node.gateway, endpoint);
+            node.route(&path, served);
         }
     }
-    all
+}
+
+/// The method and path of every route, such as `POST /v2/posts`.
+fn routes_of(description: &mut Description, endpoints: &[Arc<Endpoint>]) -> Vec<String> {
+    let of_parts = description.operations().map(|(path, method, _)| format!("{method} {path}"));
+    let of_services =
+        endpoints.iter().map(|it| format!("{} {}", it.route.method.name(), it.route.path));
+    of_parts.chain(of_services).collect()
 }
 
 pub(crate) fn filter(method: Method) -> MethodFilter {

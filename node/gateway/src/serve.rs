@@ -21,7 +21,7 @@ use crate::authentication::{NOTHING, token_invalid};
 use crate::bulk::Bulk;
 use crate::compression::Compression;
 use crate::endpoint::Endpoint;
-use crate::idempotency::{HEADER, IdempotencyKey, UNIQUE_KEY_CHARS_MIN, fingerprint};
+use crate::idempotency::{HEADER, IdempotencyKey, UNIQUE_KEY_CHARS_MIN};
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{NOT_FOUND, TOKEN_INVALID, late, respond};
@@ -31,7 +31,7 @@ use crate::{answer, body, bulk, versions};
 const BODY_PROMPT: Duration = Duration::from_millis(100);
 
 /// Its reply is a token, and its request has no secret but the old token and the key.
-const REFRESH_PATH: &str = "/v1/me/session/refresh";
+const REFRESH_PATH: &str = "/v2/me/session/refresh";
 
 /// The parts of a path, or why they are none.
 pub(crate) type PathParts = Result<RawPathParams, RawPathParamsRejection>;
@@ -176,6 +176,6 @@ async fn idempotency_key(
         return Ok(None);
     }
     let Some(key) = endpoint.sent_key(&head.headers)? else { return Ok(None) };
-    let fingerprint = fingerprint(&head.method, &head.uri, body);
+    let fingerprint = endpoint.fingerprint(head, body);
     key.of(&gateway.driver, caller, fingerprint).await.map(Some)
 }

@@ -1,4 +1,4 @@
-//! Site settings: the section `[site]` of the configuration, and `GET /v1/site`.
+//! Site settings: the section `[site]` of the configuration, and `GET /v2/site`.
 
 use axum::body::Body;
 use axum::response::Response;
@@ -102,11 +102,11 @@ fn from_text<'de, D: Deserializer<'de>>(from: D) -> Result<Registration, D::Erro
     mode.map_err(|error: D::Error| D::Error::custom(format_args!("registration: {error}")))
 }
 
-/// Adds `GET /v1/site`.
+/// Adds `GET /v2/site`.
 pub(crate) fn add_page(node: &mut Mount<'_>) {
     let summary = "Reads the name, rules, contact and registration mode of the site.";
     let schema = node.description.schema::<Site>();
     let json = Bytes::from(serde_json::to_vec(&node.gateway.site).expect("it is plain data"));
-    let page = Page { schema, ..Page::json("Site", "/v1/site", summary) };
+    let page = Page { schema, ..Page::json("Site", "/v2/site", summary) };
     node.page(&page, move |_| future::ok(Response::new(Body::from(json.clone()))));
 }

@@ -10,7 +10,7 @@ use gateway::Gateway;
 use gateway::outline::Outline;
 use gateway::page::Page;
 use gateway::part::Mount;
-use serde_json::{Value, json};
+use serde_json::json;
 
 const BUILT_IN: &str = "
 /openapi.json           all routes with their fields, replies and problems
@@ -44,15 +44,13 @@ pub(crate) fn add(node: &mut Mount<'_>) {
 }
 
 fn overview(gateway: &Gateway) -> String {
-    let document: Value = serde_json::from_slice(&gateway.openapi()).expect("the gateway wrote it");
-    let mut routes: Vec<_> = gateway.endpoints.values().map(|it| &it.route).collect();
-    routes.retain(|it| it.access != Access::Operator);
-    routes.sort_by_key(|it| it.path);
+    let mut endpoints: Vec<_> = gateway.endpoints.values().collect();
+    endpoints.retain(|it| it.route.access != Access::Operator);
+    endpoints.sort_by_key(|it| it.route.path);
     let mut lines = vec![format!("The routes of {}:\n", config::program::name())];
-    for route in routes {
-        let (method, path) = (route.method.name(), route.path);
-        let summary = document["paths"][path][method.to_lowercase()]["summary"].as_str();
-        lines.push(format!("{method:6} {path:40} {}", summary.unwrap_or(route.name)));
+    for endpoint in endpoints {
+        let (method, path) = (endpoint.route.method.name(), endpoint.route.path);
+        lines.push(format!("{method:6} {path:40} {}", endpoint.summary()));
     }
     lines.push(BUILT_IN.to_owned());
     lines.join("\n")

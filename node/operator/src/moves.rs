@@ -22,10 +22,10 @@ const RUNNING: ProblemClass = ProblemClass { status: 409, code: "node_running" }
 /// Poll interval for drains that may be complete.
 const PERIOD: Duration = Duration::from_secs(1);
 
-const NODE: &str = "/v1/operator/nodes/{node}";
-const DRAIN: &str = "/v1/operator/nodes/{node}/drain";
-const WEIGHT: &str = "/v1/operator/nodes/{node}/weight";
-const SHARD: &str = "/v1/operator/shards/{shard}/placement";
+const NODE: &str = "/v2/operator/nodes/{node}";
+const DRAIN: &str = "/v2/operator/nodes/{node}/drain";
+const WEIGHT: &str = "/v2/operator/nodes/{node}/weight";
+const SHARD: &str = "/v2/operator/shards/{shard}/placement";
 
 /// A node's share of shards and blobs.
 #[data]

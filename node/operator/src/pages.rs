@@ -61,50 +61,50 @@ pub(crate) fn add_private(node: &mut Mount<'_>) {
         scrape::text(&request.gateway).await.map(body)
     });
 
-    let mut schema = list("consumers", &node.description.schema::<ConsumerStatus>());
+    let mut schema = list(&node.description.schema::<ConsumerStatus>());
     schema["properties"]["silent_shards"] = json!({
         "description": "Shards that have not answered: their consumers are missing.",
         "type": "array",
         "items": { "type": "integer" },
     });
-    schema["required"] = json!(["consumers", "silent_shards"]);
+    schema["required"] = json!(["items", "silent_shards"]);
     let summary =
         "Lists the consumers of the event logs of all shards, and how far each is behind.";
-    let all = page("Consumers", "/v1/operator/consumers", summary, schema);
-    node.page(&Page { list: Some("consumers"), ..all }, consumers);
+    let all = page("Consumers", "/v2/operator/consumers", summary, schema);
+    node.page(&Page { list: Some("items"), ..all }, consumers);
 
-    let mut schema = list("nodes", &node.description.schema::<NodeStatus>());
+    let mut schema = list(&node.description.schema::<NodeStatus>());
     schema["properties"]["node"] = json!({ "type": "integer" });
     let summary = "Lists the status of each node of the cluster, and the node that answers.";
-    let all = page("Nodes", "/v1/operator/nodes", summary, schema);
-    node.page(&Page { list: Some("nodes"), ..all }, nodes);
+    let all = page("Nodes", "/v2/operator/nodes", summary, schema);
+    node.page(&Page { list: Some("items"), ..all }, nodes);
 
-    let schema = list("shards", &node.description.schema::<ShardStatus>());
+    let schema = list(&node.description.schema::<ShardStatus>());
     let summary = "Lists the status of each shard of the cluster and of its replicas.";
-    let all = page("Shards", "/v1/operator/shards", summary, schema);
+    let all = page("Shards", "/v2/operator/shards", summary, schema);
     node.permit(Permission::of("cluster").metrics(), &["Metrics", "Nodes"]);
     // Consumers of events have to find the shards.
     let readers = &["events", METRICS, READ_ONLY];
     node.permit(Permission { readers, ..Permission::of("cluster") }, &["Shards"]);
     node.permit(Permission::of("events").metrics(), &["Consumers"]);
-    node.page(&Page { list: Some("shards"), ..all }, shards);
+    node.page(&Page { list: Some("items"), ..all }, shards);
 }
 
 async fn consumers(request: AdapterRequest) -> Result<Response, Problem> {
     let Consumers { consumers, silent_shards } =
         Consumers::of_cluster(&request.gateway.client).await;
-    Ok(body(json!({ "consumers": consumers, "silent_shards": silent_shards }).to_string()))
+    Ok(body(json!({ "items": consumers, "silent_shards": silent_shards }).to_string()))
 }
 
 async fn nodes(request: AdapterRequest) -> Result<Response, Problem> {
     let client = &request.gateway.client;
     let (me, overview) = (client.router().peers().me().0, Overview::take(client).await);
-    Ok(body(json!({ "node": me, "nodes": overview.nodes() }).to_string()))
+    Ok(body(json!({ "node": me, "items": overview.nodes() }).to_string()))
 }
 
 async fn shards(request: AdapterRequest) -> Result<Response, Problem> {
     let overview = Overview::take(&request.gateway.client).await;
-    Ok(body(json!({ "shards": overview.shards() }).to_string()))
+    Ok(body(json!({ "items": overview.shards() }).to_string()))
 }
 
 fn body(bytes: impl Into<Body>) -> Response {
@@ -112,11 +112,11 @@ fn body(bytes: impl Into<Body>) -> Response {
 }
 
 /// The schema of an object with a list of one kind.
-fn list(name: &str, items: &Value) -> Value {
+fn list(items: &Value) -> Value {
     json!({
         "type": "object",
-        "required": [name],
-        "properties": { (name): { "type": "array", "items": items } },
+        "required": ["items"],
+        "properties": { "items": { "type": "array", "items": items } },
     })
 }
 

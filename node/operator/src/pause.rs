@@ -12,7 +12,7 @@ use runtime::client::Client;
 
 pub(crate) fn add(node: &mut Mount<'_>) {
     let client = &Arc::new(node.gateway.client.clone());
-    let (path, problems) = ("/v1/operator/pause", MoveError::PROBLEMS);
+    let (path, problems) = ("/v2/operator/pause", MoveError::PROBLEMS);
     let action = |name, method, summary| Action { name, method, path, summary, problems };
 
     let permission = Permission::of("cluster").metrics().essential().naming(&["is_paused"]);

@@ -28,8 +28,8 @@ use runtime::costs::{Class, CostReport, Costs, Waits};
 
 use crate::moves::find_shard;
 
-const SPLIT: &str = "/v1/operator/shards/{shard}/split";
-const REGION: &str = "/v1/operator/region";
+const SPLIT: &str = "/v2/operator/shards/{shard}/split";
+const REGION: &str = "/v2/operator/region";
 
 pub(crate) fn add(node: &mut Mount<'_>) {
     let client = &Arc::new(node.gateway.client.clone());
@@ -49,7 +49,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     let summary = "Shows how far the last split of a shard has come.";
     node.action(&action("ReadSplit", Get, SPLIT, summary), client, read_split);
     let summary = "Shows the load of each shard and its hottest entities, the busiest shard first.";
-    node.action(&action("ReadHotShards", Get, "/v1/operator/hot", summary), client, read_hot);
+    node.action(&action("ReadHotShards", Get, "/v2/operator/hot", summary), client, read_hot);
     let summary = "Shows the region in which shards are to be led.";
     node.action(
         &action("ReadRegion", Get, REGION, summary),

@@ -15,8 +15,7 @@ use gateway::part::{Configured, Mount, OpenError};
 use gateway::site::{Registration, SITE, Site};
 use outbound::Egress;
 
-use crate::grammar::nouns::NOUNS;
-use crate::operator_commands::OperatorCommand;
+use crate::operator_commands;
 
 /// Adds roost's accounts: open registration, passwords, sessions and a second factor.
 #[inline]
@@ -56,10 +55,7 @@ pub(crate) fn first() -> Plugin {
 pub(crate) fn last() -> [Plugin; 3] {
     [
         Plugin::new("backup").after("blob-maintenance").part::<backup::Backup>(),
-        Plugin::new("operator")
-            .part::<operator::Operator>()
-            .commands(OperatorCommand::run)
-            .nouns(NOUNS),
+        operator_commands::add_to(Plugin::new("operator").part::<operator::Operator>()),
         Plugin::new("channels").part::<centrifugo::Centrifugo>(),
     ]
 }
@@ -88,7 +84,7 @@ pub(crate) fn restrict_registration(
     }
     let accounts = services.iter_mut().filter(|it| it.name == "accounts");
     for route in accounts.flat_map(|it| &mut it.routes) {
-        if (route.method, route.path) == (Method::Post, "/v1/accounts") {
+        if (route.method, route.path) == (Method::Post, "/v2/accounts") {
             route.access = Access::Operator;
             route.permission = Some(Permission::ALL.naming(&["handle"]));
         }

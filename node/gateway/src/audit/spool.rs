@@ -18,8 +18,10 @@ impl Spool {
         if file.metadata()?.len() >= SPOOL_BYTES_MAX {
             return Err(ErrorKind::FileTooLarge.into());
         }
+        // The file calls the time `at`, which is the only name that the previous release reads.
+        let line = serde_json::to_string(entry)?.replacen(r#""created_at":"#, r#""at":"#, 1);
         // The line break comes first, so that it ends a line that a crash has cut short.
-        file.write_all(format!("\n{}", serde_json::to_string(entry)?).as_bytes())?;
+        file.write_all(format!("\n{line}").as_bytes())?;
         file.sync_all()?;
         File::open(self.0.parent().expect("it is in the data folder"))?.sync_all()
     }

@@ -1,9 +1,9 @@
-//! The `OpenAPI` documents in the form that code generators understand. Nothing here changes a request or a reply.
+//! The `OpenAPI` document in the form that code generators understand. Nothing here changes a request or a reply.
 //!
-//! - `schemas`: enums, named variants and named items of channels, in both documents
-//! - `operations`: summaries, content types and the shared error response of version 2
-//! - `names`: the names of released operations in version 2
-//! - `samples`: an example for each JSON body in version 2
+//! - `schemas`: enums, named variants and named items of channels
+//! - `operations`: summaries, content types and the shared error response
+//! - `names`: the names of released operations
+//! - `samples`: an example for each JSON body
 
 mod names;
 mod operations;

@@ -1,6 +1,6 @@
-//! Names of operations in version 2: a verb and a noun.
+//! Names of operations in the document: a verb and a noun.
 //!
-//! A released route keeps its own name, since clients, metrics and the audit log have it. `names.txt` gives those
+//! A released route keeps its own name, since sockets, metrics and the audit log have it. `names.txt` gives those
 //! that are unclear a second one. A new route needs no line there.
 
 /// Words that a summary spells in another way than in small letters.

@@ -1,4 +1,4 @@
-//! The operations of version 2, as generators and their users need them.
+//! The operations of the document, as generators and their users need them.
 
 use std::collections::BTreeSet;
 
@@ -49,7 +49,7 @@ fn rename(paths: &mut Value) {
     let taken: BTreeSet<_> =
         operations.filter_map(|it| it.1["operationId"].as_str().map(str::to_owned)).collect();
     for (name, method, path) in renames().filter(|it| !taken.contains(it.0)) {
-        let methods = paths.get_mut(path.replace("/v1/", "/v2/"));
+        let methods = paths.get_mut(path);
         if let Some(operation) = methods.and_then(|it| it.get_mut(method.to_lowercase())) {
             operation["operationId"] = name.into();
         }

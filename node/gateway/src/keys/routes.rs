@@ -23,7 +23,7 @@ use crate::page::Page;
 use crate::part::Mount;
 use crate::problem::{INVALID_INPUT, NOT_FOUND, TIMEOUT};
 
-const KEYS: &str = "/v1/operator/keys";
+const KEYS: &str = "/v2/operator/keys";
 
 const KEY_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "key_unknown" };
 const SCOPE_UNKNOWN: ProblemClass = ProblemClass { status: 422, code: "scope_unknown" };
@@ -62,7 +62,7 @@ pub(super) fn add(node: &mut Mount<'_>) {
     let summary = "Creates a key. Its secret is shown only in this reply, and in a repeat with the same `Idempotency-Key`.";
     node.add_action(&action("CreateKey", Post, KEYS, summary, &problems[..]), bytes_max, create);
     let (path, summary) = (
-        "/v1/operator/keys/{id}",
+        "/v2/operator/keys/{id}",
         "Revokes a key, and the keys that it has created: nodes refuse them within a second.",
     );
     node.add_action(
@@ -70,7 +70,7 @@ pub(super) fn add(node: &mut Mount<'_>) {
         bytes_max,
         revoke,
     );
-    let (path, summary) = ("/v1/operator/whoami", "Shows the key of the request.");
+    let (path, summary) = ("/v2/operator/whoami", "Shows the key of the request.");
     node.add_action(&action("ReadOwnKey", Get, path, summary, &[]), bytes_max, |it, Nothing {}| {
         std::future::ready(Ok(own_key(it.pass.key().cloned())))
     });
@@ -80,14 +80,14 @@ pub(super) fn add(node: &mut Mount<'_>) {
         KEYS,
         "Lists the keys of all kinds, but not those that users create.",
     );
-    let page = list_page::<ListedKey>(node, &page, "keys");
+    let page = list_page::<ListedKey>(node, &page);
     node.add_page(&page, |request, pass| list(request, pass.expect("it is for operators")));
     let page =
-        Page::json("ListScopes", "/v1/operator/scopes", "Lists the scopes that a key can have.");
-    let page = list_page::<ScopeView>(node, &page, "scopes");
+        Page::json("ListScopes", "/v2/operator/scopes", "Lists the scopes that a key can have.");
+    let page = list_page::<ScopeView>(node, &page);
     node.page(&page, async |request: AdapterRequest| {
         let scopes = scopes(request.gateway.declarations());
-        Ok(Response::new(json!({ "scopes": scopes }).to_string().into()))
+        Ok(Response::new(json!({ "items": scopes }).to_string().into()))
     });
 
     let changes = Permission::ALL.naming(&["key/id", "name", "scopes", "expires_at"]);
@@ -95,14 +95,15 @@ pub(super) fn add(node: &mut Mount<'_>) {
     node.permit(Permission::ANY_KEY, &["ListScopes", "ReadOwnKey"]);
 }
 
-fn list_page<T: JsonSchema>(node: &mut Mount<'_>, page: &Page, field: &'static str) -> Page {
+fn list_page<T: JsonSchema>(node: &mut Mount<'_>, page: &Page) -> Page {
     let items = node.description.schema::<Vec<T>>();
-    let schema = json!({ "type": "object", "required": [field], "properties": { (field): items } });
+    let schema =
+        json!({ "type": "object", "required": ["items"], "properties": { "items": items } });
     Page {
         access: Access::Operator,
         schema,
         problems: &[NOT_FOUND, TIMEOUT],
-        list: Some(field),
+        list: Some("items"),
         ..*page
     }
 }
@@ -165,7 +166,7 @@ async fn list(request: AdapterRequest, pass: Pass) -> Result<Response, Problem> 
     for source in &request.gateway.declarations().sources {
         keys.extend(pass.run(|cx| source.list(cx)).await?);
     }
-    Ok(Response::new(json!({ "keys": keys }).to_string().into()))
+    Ok(Response::new(json!({ "items": keys }).to_string().into()))
 }
 
 fn own_key(key: Option<ApiKey>) -> OwnKey {

@@ -1,13 +1,68 @@
-//! Other names of routes. A rule counts a route under `/v1` and `/v2`, and together with its successor or predecessors.
+//! Other names of routes. A rule counts a route under both prefixes, and the successor of a route that is gone.
 
 use base::limits::api::{RouteCost, SetLimit};
+use base::limits::defaults::defaults;
 use base::limits::pattern::RoutePattern;
 
-/// A route as requests reach it, and another name for it. Both are a method and a path, such as `POST /v1/posts`.
+use crate::prefix::{Prefixes, stable, to_v2};
+
+/// Routes that are gone, and that stored rules may name, each with its successor.
+const SUCCESSORS: [(&str, &str); 10] = [
+    ("POST /v2/me/feed", "POST /v2/posts"),
+    ("PUT /v2/me/posts/{post}", "PATCH /v2/posts/{post}"),
+    ("DELETE /v2/me/posts/{post}", "DELETE /v2/posts/{post}"),
+    ("GET /v2/users/{user}/posts", "GET /v2/posts"),
+    ("GET /v2/users/{user}/posts/{post}", "GET /v2/posts/{post}"),
+    ("GET /v2/users/{user}/comments", "GET /v2/posts"),
+    ("GET /v2/users/{user}/pins", "GET /v2/posts"),
+    ("PUT /v2/me/profile", "PATCH /v2/me/profile"),
+    ("PUT /v2/conversations/{conversation}", "PATCH /v2/conversations/{conversation}"),
+    (
+        "PUT /v2/conversations/{conversation}/messages/{seq}",
+        "PATCH /v2/conversations/{conversation}/messages/{seq}",
+    ),
+];
+
+/// A route as requests reach it, and a name for it. Both are a method and a path, such as `POST /v2/posts`.
 #[derive(Clone, Debug)]
-pub(crate) struct Alias {
-    pub(crate) route: String,
-    pub(crate) name: String,
+pub(super) struct Alias {
+    pub(super) route: String,
+    pub(super) name: String,
+}
+
+/// Each route under its own name, and under the other prefix if that leads to it.
+pub(super) fn names(routes: &[String], prefixes: &Prefixes) -> Vec<Alias> {
+    routes.iter().flat_map(|it| spellings(it, it, prefixes)).collect()
+}
+
+/// Each successor among the routes under the names of its predecessor, unless an application has a route of that name.
+pub(super) fn former_names(routes: &[String], prefixes: &Prefixes) -> Vec<Alias> {
+    let has = |route: &str| routes.iter().any(|it| it == route);
+    let gone = SUCCESSORS.iter().filter(|(name, route)| has(route) && !has(name));
+    gone.flat_map(|(name, route)| spellings(route, name, prefixes)).collect()
+}
+
+fn spellings(route: &str, name: &str, prefixes: &Prefixes) -> Vec<Alias> {
+    let (method, path) = name.split_once(' ').expect("a route has a method");
+    let other = to_v2(path).unwrap_or_else(|| stable(path).into_owned());
+    let other =
+        (prefixes.rewrite(&other).as_deref() == Some(path)).then(|| format!("{method} {other}"));
+    let names = other.into_iter().chain([name.to_owned()]);
+    names.map(|name| Alias { route: route.to_owned(), name }).collect()
+}
+
+/// A pattern with the prefix `/v2` in place of `/v1`, as the built-in rules have it.
+pub(super) fn normalize(pattern: &RoutePattern) -> RoutePattern {
+    let text = pattern.to_string();
+    let (method, path) = text.split_at(text.find('/').expect("a pattern has a path"));
+    let normal = to_v2(path).and_then(|it| format!("{method}{it}").parse().ok());
+    normal.unwrap_or_else(|| pattern.clone())
+}
+
+/// Whether a rule is one of the defaults, under either prefix.
+pub(crate) fn is_default(rule: &SetLimit) -> bool {
+    let routes = rule.routes.iter().map(normalize).collect();
+    defaults().contains(&SetLimit { routes, ..rule.clone() })
 }
 
 /// Adds the routes that a rule names only by an alias.

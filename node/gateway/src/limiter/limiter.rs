@@ -16,7 +16,7 @@ use runtime::client::Client;
 use tasks::{Moment, Shared};
 use tokio::time::sleep;
 
-use super::Alias;
+use super::aliases::Alias;
 use super::routes::FREE;
 use super::rules::{Enforced, Rules, counters};
 use super::standing::{Standing, seconds};
@@ -92,7 +92,7 @@ impl Limiter {
     }
 
     /// Sets the other names of routes, before the first request, and begins to learn the rules of operators.
-    pub(crate) fn set_aliases(&self, aliases: Vec<Alias>) {
+    pub(super) fn set_aliases(&self, aliases: Vec<Alias>) {
         let rules = Rules::new(&self.0.settings, Vec::new(), aliases.into(), &self.0.requests);
         self.0.rules.with(|it| *it = Arc::new(rules));
         self.0.client.supervisor().spawn(TASKS, learn_rules(self.clone()));

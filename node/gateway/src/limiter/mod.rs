@@ -25,7 +25,7 @@ mod table;
 mod upkeep;
 mod visitor;
 
-pub(crate) use aliases::Alias;
+pub(crate) use aliases::is_default;
 pub use base::limits::defaults::SAFE_RULES;
 pub use limiter::Scope;
 pub(crate) use limiter::{Limiter, Permit};

@@ -6,12 +6,15 @@ use std::sync::OnceLock;
 use base::limits::api::{Mode, Part, SetLimit};
 use base::limits::defaults::{defaults, safe_rules};
 use base::limits::pattern::RoutePattern;
+use config::SettingError;
 use config::nearest::nearest;
 use entity::Problem;
 use entity::route::{Access, Input};
 
-use super::aliases::{Alias, fits};
+use super::LIMITS;
+use super::aliases::{Alias, fits, former_names, is_default, names, normalize};
 use crate::endpoint::Endpoint;
+use crate::prefix::Prefixes;
 use crate::problem::INVALID_INPUT;
 use crate::router::Gateway;
 
@@ -20,22 +23,24 @@ pub(super) const FREE: [&str; 9] = [
     "/livez",
     "/readyz",
     "/metrics",
-    "/v1/operator/keys",
-    "/v1/operator/keys/{id}",
-    "/v1/operator/limits",
-    "/v1/operator/limits/{name}",
-    "/v1/operator/whoami",
+    "/v2/operator/keys",
+    "/v2/operator/keys/{id}",
+    "/v2/operator/limits",
+    "/v2/operator/limits/{name}",
+    "/v2/operator/whoami",
     "/v2/openapi.json",
 ];
 
 /// The route by which operators set a rule.
-const SET_PATH: &str = "/v1/operator/limits/{name}";
+const SET_PATH: &str = "/v2/operator/limits/{name}";
 
 /// The routes of a node.
 #[derive(Default)]
 pub(crate) struct KnownRoutes {
     /// Each route under each of its names, its own included.
     names: OnceLock<Vec<Alias>>,
+    /// The successors of routes that are gone, under the names of those.
+    former: OnceLock<Vec<Alias>>,
     /// Yields the beginnings of the paths that are served for other hosts.
     foreign: OnceLock<Box<dyn Fn() -> Vec<String> + Send + Sync>>,
 }
@@ -46,6 +51,20 @@ pub(crate) fn is_of_console(path: &str) -> bool {
 }
 
 impl KnownRoutes {
+    /// Names the successor if a pattern of a rule stands only for a route that is gone.
+    fn check_not_gone(&self, rule: &SetLimit) -> Result<(), String> {
+        for pattern in rule.routes.iter().chain(rule.costs.iter().map(|it| &it.route)) {
+            let is_named = |it: &&Alias| fits(pattern, &it.name);
+            if let Some(Alias { route, .. }) =
+                self.former.get().into_iter().flatten().find(is_named)
+                && !self.names.get().into_iter().flatten().any(|it| is_named(&it))
+            {
+                return Err(format!("`{pattern}` no longer exists. Use `{route}`."));
+            }
+        }
+        Ok(())
+    }
+
     /// The routes that a pattern stands for, or a sentence that says why it would count nothing. There are none if it is
     /// for the paths of other protocols or hosts, which have no routes.
     fn resolve(&self, pattern: &RoutePattern) -> Result<Vec<&str>, String> {
@@ -91,18 +110,26 @@ impl KnownRoutes {
 }
 
 impl Gateway {
-    /// Sets the routes under all their names, before the first request.
-    pub(crate) fn set_routes(&self, mut names: Vec<Alias>) {
-        self.known_routes.names.get_or_init(|| names.clone());
-        names.retain(|it| it.name != it.route);
-        self.limiter.set_aliases(names);
-        // They cannot be refused: a rule may be for an upstream that this node has not heard of yet.
-        let (settings, defaults) = (&self.limiter.0.settings, defaults());
-        for rule in settings.iter().filter(|it| it.mode != Mode::Off && !defaults.contains(it)) {
+    /// Sets the routes under all their names, before the first request. Refuses settings that name a route that is gone.
+    pub(crate) fn set_routes(
+        &self,
+        routes: &[String],
+        prefixes: &Prefixes,
+    ) -> Result<(), SettingError> {
+        let names = self.known_routes.names.get_or_init(|| names(routes, prefixes));
+        let former = self.known_routes.former.get_or_init(|| former_names(routes, prefixes));
+        let settings = self.limiter.0.settings.iter();
+        for rule in settings.filter(|it| it.mode != Mode::Off && !is_default(it)) {
+            let refuse = |why| LIMITS.refuse(format_args!("{}: {why}", rule.name));
+            self.known_routes.check_not_gone(rule).map_err(refuse)?;
+            // Others cannot be refused: a rule may be for an upstream that this node has not heard of yet.
             if let Err(why) = self.check_routes(rule) {
                 tracing::warn!(rule = %rule.name, why, "a rate limit of the settings counts no route");
             }
         }
+        let aliases = names.iter().chain(former).filter(|it| it.name != it.route);
+        self.limiter.set_aliases(aliases.cloned().collect());
+        Ok(())
     }
 
     /// Lets rules name the paths that a part serves for other hosts. `prefixes` yields their beginnings.
@@ -128,10 +155,11 @@ impl Gateway {
 
     /// Says in a sentence which route of a rule would not be counted.
     fn check_routes(&self, rule: &SetLimit) -> Result<(), String> {
+        self.known_routes.check_not_gone(rule)?;
         // The default rules can be changed, although they name routes that only some programs count.
         let built_in = [defaults(), safe_rules()].concat();
         let is_built_in = |pattern: &RoutePattern| {
-            built_in.iter().any(|it| it.by == rule.by && it.routes.contains(pattern))
+            built_in.iter().any(|it| it.by == rule.by && it.routes.contains(&normalize(pattern)))
         };
         let lacks_subject = |route: &&str| {
             let is_it = |it: &Endpoint| {

@@ -18,7 +18,7 @@ use crate::delegation::named_user;
 use crate::peer::Peer;
 
 /// Path of the route that registers accounts.
-const REGISTRATION: &str = "/v1/accounts";
+const REGISTRATION: &str = "/v2/accounts";
 
 /// Client of a request or of a WebSocket connection.
 #[derive(Clone, Debug)]
@@ -110,7 +110,7 @@ impl Asked<'_> {
                 Part::Token => add(&mut subject, visitor.token.as_ref()?.as_bytes()),
                 Part::Route => {
                     add(&mut subject, self.target.method.as_bytes());
-                    add(&mut subject, self.target.path.as_bytes());
+                    add(&mut subject, crate::prefix::stable(self.target.path).as_bytes());
                 }
                 // Handles with capital letters are the same.
                 Part::Handle => {

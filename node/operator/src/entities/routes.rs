@@ -35,23 +35,23 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     let kinds = node.description.schema::<Vec<EntityKind>>();
     let page = Page {
         access: Access::Operator,
-        schema: json!({ "type": "object", "required": ["kinds"], "properties": { "kinds": kinds } }),
+        schema: json!({ "type": "object", "required": ["items"], "properties": { "items": kinds } }),
         problems: &[NOT_FOUND],
-        list: Some("kinds"),
-        ..Page::json("ListEntityKinds", "/v1/operator/entities", "Lists the kinds of entities.")
+        list: Some("items"),
+        ..Page::json("ListEntityKinds", "/v2/operator/entities", "Lists the kinds of entities.")
     };
     node.page(&page, async |request: AdapterRequest| {
         let mut kinds: Vec<_> =
             request.gateway.client.node().registry().kinds().map(describe).collect();
         kinds.sort_by_key(|it| (it.inspection as u8, it.name));
-        Ok(Response::new(json!({ "kinds": kinds }).to_string().into()))
+        Ok(Response::new(json!({ "items": kinds }).to_string().into()))
     });
 
     let bytes_max = node.gateway.body_bytes_max;
     let action = Action {
         name: "InspectEntity",
         method: Post,
-        path: "/v1/operator/entities/{kind}/inspect",
+        path: "/v2/operator/entities/{kind}/inspect",
         summary: "Shows the state, timers and dead letters of an entity. It changes nothing, but is audited.",
         problems: &[KIND_HIDDEN, KIND_UNKNOWN, TABLE_UNKNOWN],
     };
@@ -59,7 +59,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     let action = Action {
         name: "CallEntity",
         method: Post,
-        path: "/v1/operator/entities/{kind}/call",
+        path: "/v2/operator/entities/{kind}/call",
         summary: "Sends a command or query to an entity, as the operator. A refusal has the entity's own status and code.",
         problems: &[COMMAND_UNKNOWN, KIND_HIDDEN, KIND_UNKNOWN],
     };

@@ -84,8 +84,7 @@ struct EntityDeadLetter {
     /// The shard that keeps it.
     shard: u32,
     id: Id,
-    #[schemars(extend("x-v2" = "created_at"))]
-    at: Time,
+    created_at: Time,
     from: String,
     to: String,
     command: String,
@@ -242,7 +241,7 @@ impl Viewer<'_> {
         EntityDeadLetter {
             shard,
             id,
-            at: letter.at,
+            created_at: letter.at,
             from,
             to,
             command,
