@@ -34,7 +34,7 @@ async fn a_counter_fires_and_resolves_and_a_failed_notification_is_repeated() {
     assert_eq!(stored, json!({ "stored_on": ["n1"] }));
     let metric = json!({
         "name": "roost_requests_total",
-        "matchers": { "route": "RegisterAccount", "status": "2.." },
+        "matchers": { "route": "Register", "status": "2.." },
         "increase_seconds": 3_600,
         "aggregate": "sum",
         "by": ["route"],
@@ -56,7 +56,7 @@ async fn a_counter_fires_and_resolves_and_a_failed_notification_is_repeated() {
     }
     let firing: Value = serde_json::from_slice(&first.body).unwrap();
     let cluster = eager().cluster;
-    let labels = json!({ "alertname": "SignUps", "cluster": cluster, "route": "RegisterAccount", "severity": "warning" });
+    let labels = json!({ "alertname": "SignUps", "cluster": cluster, "route": "Register", "severity": "warning" });
     assert_eq!((&firing["status"], &firing["commonLabels"]), (&json!("firing"), &labels));
     assert_eq!(
         firing["alerts"][0]["annotations"],
