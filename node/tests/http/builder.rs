@@ -186,7 +186,7 @@ async fn only_operators_create_accounts_where_registration_is_closed() {
 #[tokio::test]
 async fn the_document_has_the_release_and_the_names_of_the_application() {
     // A part has the first name too, and a service the second.
-    let names = [("CheckLiveness", "/a/{name}"), ("FinalizeRelease", "/b/{name}")];
+    let names = [("Alive", "/a/{name}"), ("Finalize", "/b/{name}")];
     let mut service = Service::new("other");
     for (name, path) in names {
         let mut route = route();
@@ -200,9 +200,9 @@ async fn the_document_has_the_release_and_the_names_of_the_application() {
     for (name, path) in names {
         assert_eq!(paths[path]["post"]["operationId"], name);
     }
-    assert_eq!(paths["/livez"]["get"]["operationId"], "CheckLiveness_get_livez");
+    assert_eq!(paths["/livez"]["get"]["operationId"], "Alive_get_livez");
     let finalize = &paths["/v2/operator/release"]["put"];
-    assert_eq!(finalize["operationId"], "FinalizeRelease_put_v2_operator_release");
+    assert_eq!(finalize["operationId"], "Finalize_put_v1_operator_release");
 }
 
 #[test]

@@ -157,7 +157,6 @@ async fn help_and_completions_show_one_grammar() {
     assert!(!help.contains("\n  drain "), "{help}");
     laptop.prints("roost nodes drain --help", "roost nodes drain c").await;
     laptop.prints("roost dev --help", "6379").await;
-
     laptop.prints("roost status --help", "--token-file").await;
     laptop.fails("roost shards lst", "'list'").await;
 

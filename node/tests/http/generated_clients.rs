@@ -7,6 +7,8 @@ use serde_json::{Value, json};
 use testkit::{ROOT, folder, tool, variable};
 use tokio::process::Command;
 
+use crate::socket::Socket;
+
 async fn run(command: &mut Command) {
     let output = command.output().await.expect("it can be started");
     let [text, errors] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
@@ -68,4 +70,10 @@ async fn types_and_operations_have_readable_names() {
     assert_eq!([&poll["operationId"], &poll["summary"]], ["ReadPoll", "Read poll"]);
     assert_eq!(poll["x-problems"]["422"]["invalid_input"], "none");
     assert_eq!(document["paths"]["/files/upload"]["post"]["operationId"], "UploadFile");
+
+    let ann = rig.register("ann").await;
+    let mut socket = Socket::connected(&rig, &ann.token).await;
+    for (id, name) in [(2, "Me"), (3, "ReadOwnAccount")] {
+        assert!(socket.rpc(id, name, json!({})).await.to_string().contains(&ann.id), "{name}");
+    }
 }

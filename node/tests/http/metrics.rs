@@ -17,8 +17,8 @@ async fn figures_are_for_operators() {
     assert_eq!(answer.header("content-type"), Some("text/plain; version=0.0.4; charset=utf-8"));
     let text = answer.text();
     let lines = [
-        "roost_requests_total{route=\"RegisterAccount\",status=\"201\"} 1",
-        "roost_request_seconds_count{route=\"RegisterAccount\"} 1",
+        "roost_requests_total{route=\"Register\",status=\"201\"} 1",
+        "roost_request_seconds_count{route=\"Register\"} 1",
         "roost_shard_serving{shard=\"0\"} 1",
         "roost_copy_leads{shard=\"meta\"} 1",
         "roost_storage_full 0",

@@ -111,7 +111,7 @@ async fn each_token_and_query_is_named_and_pushes_no_change_out() {
     let query = format!("RunSql sql=\"SELECT 1\" {}", outcome(&query));
     let mut expected = vec!["PutExternalUser external_id=7 ok"];
     expected.extend(["IssueUserToken external_id=7 ok"; 27]);
-    expected.extend(["ReadEvents shard=0 ok", "ReadOwnAccount for=7 ok", &query]);
+    expected.extend(["ReadEvents shard=0 ok", "Me for=7 ok", &query]);
     shows(&rig, "&who=app", &expected).await;
 }
 

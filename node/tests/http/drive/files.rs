@@ -68,9 +68,9 @@ async fn first_writer_wins_and_revisions_come_back() {
     let decomposed = "/%E1%84%92%E1%85%A1%E1%86%AB/b";
     assert_eq!(read(&ann, &format!("{decomposed}&revision={base}")).await, "one");
     ann.does("POST /v2/drive/revisions", json!({ "path": "/한/b", "revision": base })).await;
-    let all = ann.get(&format!("/v2/drive/revisions?path={decomposed}")).await;
+    let all = ann.get(&format!("/files/list_revisions?path={decomposed}")).await;
     assert_eq!(
-        (read(&ann, decomposed).await, column(&all["items"], "/size")),
+        (read(&ann, decomposed).await, column(&all["revisions"], "/size")),
         ("one".into(), json!([3, 3, 3]))
     );
 
