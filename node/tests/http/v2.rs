@@ -172,7 +172,7 @@ async fn both_prefixes_lead_to_one_route() {
         assert_eq!(rig.send(as_ann(&format!("HEAD {prefix}/me/lists"))).await.status, 200);
     }
     let document = rig.send(ask("GET /openapi.json")).await.json();
-    assert!(rig.send(ask("GET /v2/openapi.json")).await.json() == document);
+    assert_eq!(rig.send(ask("GET /v2/openapi.json")).await.json(), document);
 }
 
 #[tokio::test]
