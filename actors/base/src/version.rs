@@ -18,7 +18,8 @@ pub const VERSION_OUTDATED: ProblemClass = ProblemClass { status: 412, code: "ve
 const NOT_FINALIZED: ProblemClass = ProblemClass { status: 409, code: "cluster_not_finalized" };
 
 /// Gives a route of `PATCH` versions. Its operation takes the header as the field `if_match`.
-pub fn versioned(route: Route) -> Route {
+pub fn versioned(mut route: Route) -> Route {
+    route.problems.push(NOT_FINALIZED);
     route.header(IF_MATCH, "if_match")
 }
 

@@ -12,7 +12,7 @@ use links::links::api::LinkView;
 use lists::lists::api::ListId;
 use moderation::moderation::api::OwnReport;
 use recommend::recommendations::api::ViewHistory;
-use search::search::api::RecentSearches;
+use search::search::api::RecentSearch;
 use social::blocks::api::BarredUser;
 use social::follows::api::Followed;
 use social::notifications::api::SetPreferences;
@@ -57,8 +57,8 @@ pub enum ExportItem {
     /// How the user wants to be notified.
     NotificationSettings(SetPreferences),
     /// What the user has searched for lately.
-    Searches(RecentSearches),
-    /// A file or folder of the drive. The bytes of a file are at `/v1/drive/content?path=PATH`.
+    Searches(OwnSearches),
+    /// A file or folder of the drive. The bytes of a file are at `/v2/drive/content?path=PATH`.
     DriveEntry(DriveEntry),
     /// The posts that the user has seen lately, and what the user is not interested in.
     Views(ViewHistory),
@@ -74,6 +74,14 @@ pub enum ExportItem {
     Bucket(BucketView),
     /// An object of a bucket. S3 has its bytes, and its earlier versions.
     Object(OwnObject),
+}
+
+/// The history of a user.
+#[data]
+#[schemars(rename = "RecentSearches")]
+pub struct OwnSearches {
+    /// The latest first, at most 30.
+    pub searches: Vec<RecentSearch>,
 }
 
 /// An object in a bucket of the user.

@@ -26,7 +26,7 @@ use upstreams::identities::api::{IdentityOwnerId, ListIdentities};
 
 use crate::exports::api::{
     ExportItem, GivenReaction, OpenedPoll, OwnConversation, OwnFollower, OwnList, OwnMessage,
-    OwnVote,
+    OwnSearches, OwnVote,
 };
 
 /// What an export reads.
@@ -239,8 +239,9 @@ fn reports(list: &PageOwnReports, cx: &mut Operating<'_>) -> Result<Part, Stop> 
 
 fn searches(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
     let recent = cx.ask(&SearcherId(owner), &ListSearches {})?;
-    let recent = recent.into_iter().filter(|it| !it.searches.is_empty());
-    Ok(Part { items: recent.map(ExportItem::Searches).collect(), next: None })
+    let recent = recent.into_iter().filter(|it| !it.items.is_empty());
+    let items = recent.map(|it| ExportItem::Searches(OwnSearches { searches: it.items }));
+    Ok(Part { items: items.collect(), next: None })
 }
 
 fn views(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
@@ -278,7 +279,7 @@ fn lists(
     cx: &mut Operating<'_>,
 ) -> Result<Part, Stop> {
     let owner = ListOwnerId(owner);
-    let mut lists = cx.ask(&owner, &MyLists {})??.lists;
+    let mut lists = cx.ask(&owner, &MyLists {})??.items;
     lists.retain(|it| Some(it.list) > after);
     let is_cut = lists.len() > limit.items();
     lists.truncate(limit.items());
@@ -354,7 +355,7 @@ fn messages(owner: UserId, list: &PageWritten, cx: &mut Operating<'_>) -> Result
     }));
     let own = found.into_iter().map(|((conversation, _), message)| OwnMessage {
         conversation,
-        created_at: message.sent_at,
+        created_at: message.created_at,
         message,
     });
     Ok(Part { items: own.map(ExportItem::Message).collect(), next: page.next })

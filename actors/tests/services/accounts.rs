@@ -30,12 +30,12 @@ fn status(world: &World, account: u128) -> AccountStatus {
 
 fn register(world: &mut World, id: u128, name: &str, password: &str) -> Answered {
     let json = json!({ "handle": name, "password": password }).to_string();
-    world.request_again(Id(id), &Caller::Anyone, "POST /v1/accounts", &json)
+    world.request_again(Id(id), &Caller::Anyone, "POST /v2/accounts", &json)
 }
 
 fn log_in(world: &mut World, name: &str, password: &str) -> Answered {
     let json = json!({ "handle": name, "password": password, "label": "phone" }).to_string();
-    world.request(&Caller::Anyone, "POST /v1/sessions", &json)
+    world.request(&Caller::Anyone, "POST /v2/sessions", &json)
 }
 
 fn token(reply: &Value) -> Token {
@@ -119,7 +119,7 @@ fn a_registered_user_is_logged_in() {
         let token = token(&reply);
         assert_eq!(token.user, UserId(Id(7)));
         assert!(is_in_force(&world, &token));
-        let me = world.request(&Caller::Account(Id(7)), "GET /v1/me", "{}");
+        let me = world.request(&Caller::Account(Id(7)), "GET /v2/me", "{}");
         assert_eq!(me.expect("active")["handle"], "ann");
     }
 }
@@ -233,7 +233,7 @@ fn a_session_ends_by_its_owner_or_by_itself() {
     let one = token(&register(&mut world, 1, "ann", "long enough").expect("free"));
     let other = token(&log_in(&mut world, "ann", "long enough").expect("right"));
     let ann = Caller::Account(Id(1));
-    let line = format!("DELETE /v1/me/sessions/{}", one.session);
+    let line = format!("DELETE /v2/me/sessions/{}", one.session);
     world.request(&ann, &line, "{}").expect("it is there");
     let expected = Err((404, "session_unknown"));
     assert_eq!(world.request(&ann, &line, "{}"), expected);
@@ -243,7 +243,7 @@ fn a_session_ends_by_its_owner_or_by_itself() {
     assert!(is_in_force(&world, &other));
     world.pass(Duration::from_secs(1));
     assert!(!is_in_force(&world, &other));
-    let sessions = world.request(&ann, "GET /v1/me/sessions", "{}").expect("a list");
+    let sessions = world.request(&ann, "GET /v2/me/sessions", "{}").expect("a list");
     assert_eq!(sessions, json!({ "sessions": [] }));
 }
 

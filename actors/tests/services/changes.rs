@@ -8,7 +8,7 @@ use actors::accounts::api::{
 };
 use actors::follows::api::{FollowerId, Following};
 use actors::page::PageLimit;
-use actors::posts::api::{AuthorId, Counts};
+use actors::posts::api::{AuthorId, Counts, Publish};
 use entity::{Caller, Id};
 use serde_json::{Value, json};
 
@@ -25,23 +25,23 @@ fn handle(text: &str) -> HandleName {
 
 fn register(world: &mut World, id: u128, name: &str) -> Value {
     let json = json!({ "handle": name, "password": "long enough" }).to_string();
-    world.request_again(Id(id), &Caller::Anyone, "POST /v1/accounts", &json).expect("free")
+    world.request_again(Id(id), &Caller::Anyone, "POST /v2/accounts", &json).expect("free")
 }
 
 fn rename(world: &mut World, id: u128, name: &str) -> Answered {
     let json = json!({ "handle": name }).to_string();
-    let profile = world.request(&Caller::Account(Id(id)), "PUT /v1/me/handle", &json)?;
+    let profile = world.request(&Caller::Account(Id(id)), "PUT /v2/me/handle", &json)?;
     Ok(profile["handle"].clone())
 }
 
 fn log_in(world: &mut World, name: &str, password: &str) -> Answered {
     let json = json!({ "handle": name, "password": password }).to_string();
-    world.request(&Caller::Anyone, "POST /v1/sessions", &json)
+    world.request(&Caller::Anyone, "POST /v2/sessions", &json)
 }
 
 fn delete(world: &mut World, id: u128, password: &str) -> Answered {
     let json = json!({ "password": password }).to_string();
-    world.request(&Caller::Account(Id(id)), "POST /v1/me/deletion", &json)
+    world.request(&Caller::Account(Id(id)), "POST /v2/me/deletion", &json)
 }
 
 fn owner(world: &World, name: &str) -> Option<u128> {
@@ -140,7 +140,7 @@ fn another_password_ends_all_sessions_but_the_new_one() {
     let ann = Caller::Account(Id(1));
     let mut put = |old: &str, new: &str| {
         let json = json!({ "old": old, "new": new }).to_string();
-        world.request(&ann, "PUT /v1/me/password", &json)
+        world.request(&ann, "PUT /v2/me/password", &json)
     };
     assert_eq!(put("long enough?", "another one"), Err((403, "password_wrong")));
     assert_eq!(put("long enough", "short"), Err((422, "password_size")));
@@ -153,11 +153,11 @@ fn another_password_ends_all_sessions_but_the_new_one() {
 
 fn reset(world: &mut World, name: &str, code: &Value, password: &str) -> Answered {
     let json = json!({ "handle": name, "code": code, "password": password }).to_string();
-    world.request(&Caller::Anyone, "POST /v1/password-resets", &json)
+    world.request(&Caller::Anyone, "POST /v2/password-resets", &json)
 }
 
 fn reset_code(world: &mut World, name: &str) -> Value {
-    let line = format!("POST /v1/operator/accounts/{name}/reset-code");
+    let line = format!("POST /v2/operator/accounts/{name}/reset-code");
     world.request(&Caller::Operator, &line, "{}").expect("there is one")["code"].clone()
 }
 
@@ -203,10 +203,10 @@ fn a_deleted_account_leaves_no_posts_and_no_follows() {
         register(&mut world, id, &format!("user_{id}"));
         world.settle();
         for (caller, user) in [(&ann, Id(id)), (&other, Id(1))] {
-            let line = format!("PUT /v1/me/following/{user}");
+            let line = format!("PUT /v2/me/following/{user}");
             world.request(caller, &line, "{}").expect("there is such a user");
         }
-        world.request(&ann, "POST /v1/me/feed", r#"{"body": "hello"}"#).expect("a post");
+        world.request(&ann, "POST /v2/posts", r#"{"body": "hello"}"#).expect("a post");
         world.settle();
     }
     assert_eq!(delete(&mut world, 1, "long enough?"), Err((403, "password_wrong")));
@@ -242,8 +242,10 @@ fn what_a_deleted_account_still_had_under_way_is_removed_later() {
     world.pass(Duration::from_secs(10));
     // A node that has not yet heard of it lets a request in.
     let ann = Caller::Account(Id(1));
-    world.request(&ann, "POST /v1/me/feed", r#"{"body": "late"}"#).expect("let in");
-    world.request(&ann, &format!("PUT /v1/me/following/{}", Id(2)), "{}").expect("let in");
+    world
+        .call_as(&ann, &AuthorId(UserId(Id(1))), &Publish { body: "late".into() })
+        .expect("let in");
+    world.request(&ann, &format!("PUT /v2/me/following/{}", Id(2)), "{}").expect("let in");
     world.pass(SETTLED);
     let counts = |id| world.ask(&AuthorId(UserId(Id(id))), &Counts {}).expect("it never refuses");
     assert_eq!((counts(1).posts, counts(2).followers), (0, 0));

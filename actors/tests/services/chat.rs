@@ -39,17 +39,17 @@ fn tell(world: &mut World, by: u128, line: &str) -> Value {
 }
 
 fn block(world: &mut World, method: &str, (by, other): (u128, u128)) {
-    tell(world, by, &format!("{method} /v1/me/blocks/{}", user(other)));
+    tell(world, by, &format!("{method} /v2/me/blocks/{}", user(other)));
 }
 
 fn join(world: &mut World, by: u128, chat: ConversationId) -> Answered {
-    try_ask(world, by, &format!("POST /v1/conversations/{chat}/members"), &json!({}))
+    try_ask(world, by, &format!("POST /v2/conversations/{chat}/members"), &json!({}))
 }
 
 /// A conversation of the owner and the member.
 fn create(world: &mut World, kind: &str) -> ConversationId {
     let new = json!({ "kind": kind, "name": "Tea", "invited": [user(MEMBER)] });
-    let created = try_ask(world, OWNER, "POST /v1/conversations", &new).expect("it is valid");
+    let created = try_ask(world, OWNER, "POST /v2/conversations", &new).expect("it is valid");
     let chat = created["conversation"].as_str().expect("a text").parse().expect("an id");
     join(world, MEMBER, chat).expect("it is invited");
     chat
@@ -72,13 +72,13 @@ fn invite_without_inviter(world: &mut World, chat: ConversationId) {
 }
 
 fn is_listed(world: &mut World) -> bool {
-    tell(world, INVITED, "GET /v1/me/conversations")["conversations"] != json!([])
+    tell(world, INVITED, "GET /v2/me/conversations")["items"] != json!([])
 }
 
 fn is_on_roster(world: &mut World, chat: ConversationId) -> bool {
-    let line = format!("GET /v1/conversations/{chat}/members");
+    let line = format!("GET /v2/conversations/{chat}/members");
     let roster = try_ask(world, OWNER, &line, &json!({ "roster": "invited" }));
-    roster.expect("members read it")["members"] != json!([])
+    roster.expect("members read it")["items"] != json!([])
 }
 
 const UNKNOWN: Answered = Err((404, "conversation_unknown"));
@@ -92,7 +92,7 @@ fn a_block_ends_an_old_invitation() {
         tell(
             &mut world,
             OWNER,
-            &format!("PUT /v1/conversations/{chat}/invitations/{}", user(LATE)),
+            &format!("PUT /v2/conversations/{chat}/invitations/{}", user(LATE)),
         );
         join(&mut world, LATE, chat).unwrap();
         block(&mut world, "PUT", (INVITED, LATE));
@@ -119,10 +119,10 @@ fn an_old_block_holds_against_an_invitation() {
                 block(&mut world, "DELETE", sides);
             }
 
-            let read = format!("GET /v1/conversations/{channel}");
+            let read = format!("GET /v2/conversations/{channel}");
             assert_eq!(tell(&mut world, INVITED, &read)["role"], Value::Null);
             assert!(!is_listed(&mut world));
-            let read = format!("GET /v1/conversations/{group}");
+            let read = format!("GET /v2/conversations/{group}");
             assert_eq!(try_ask(&mut world, INVITED, &read, &json!({})), UNKNOWN);
             assert_eq!(join(&mut world, INVITED, group), UNKNOWN);
             assert!(!is_on_roster(&mut world, group));
@@ -137,7 +137,7 @@ fn another_member_invites_anew_after_an_old_block() {
     let chat = create(&mut world, "group");
     block(&mut world, "PUT", (INVITED, MEMBER));
     invite_without_inviter(&mut world, chat);
-    tell(&mut world, OWNER, &format!("PUT /v1/conversations/{chat}/invitations/{}", user(INVITED)));
+    tell(&mut world, OWNER, &format!("PUT /v2/conversations/{chat}/invitations/{}", user(INVITED)));
     assert!(is_listed(&mut world));
     assert!(join(&mut world, INVITED, chat).is_ok());
 }
@@ -147,7 +147,7 @@ fn only_readers_across_a_block_or_mute_get_a_rendering_of_their_own() {
     let mut world = world(0, 1..9);
     let conversation = create(&mut world, "channel");
     let message = json!({ "client_id": "a", "body": "Tea?" });
-    let send = format!("POST /v1/conversations/{conversation}/messages");
+    let send = format!("POST /v2/conversations/{conversation}/messages");
     try_ask(&mut world, OWNER, &send, &message).unwrap();
     for sides in [(3, OWNER), (OWNER, 4), (8, 3)] {
         block(&mut world, "PUT", sides);
@@ -196,7 +196,7 @@ fn a_deleted_conversation_closes_at_once_and_leaves_no_row() {
     }
     world.call_as(&owner, &chat, &AddReaction { seq: Seq(1), emoji: "👍".to_owned() }).unwrap();
     world.call(&chat, &TakeDownMessage { seq: Seq(2) }).unwrap();
-    let path = format!("/v1/conversations/{chat}");
+    let path = format!("/v2/conversations/{chat}");
     let delete = format!("DELETE {path}");
     assert_eq!(try_ask(world, MEMBER, &delete, &json!({})), Err((403, "conversation_forbidden")));
     set_standing(world, MEMBER, Standing::Suspended);
@@ -223,45 +223,45 @@ fn set_standing(world: &mut World, of: u128, standing: Standing) {
 
 fn say(world: &mut World, by: u128, chat: ConversationId, body: &str) {
     let (line, message) = (
-        format!("POST /v1/conversations/{chat}/messages"),
+        format!("POST /v2/conversations/{chat}/messages"),
         json!({ "client_id": body, "body": body }),
     );
     try_ask(world, by, &line, &message).expect("members write");
 }
 
 fn role(world: &mut World, of: u128, chat: ConversationId) -> Value {
-    tell(world, of, &format!("GET /v1/conversations/{chat}"))["role"].take()
+    tell(world, of, &format!("GET /v2/conversations/{chat}"))["role"].take()
 }
 
 fn member_count(world: &mut World, chat: ConversationId) -> Value {
-    tell(world, LATE, &format!("GET /v1/conversations/{chat}"))["members"].take()
+    tell(world, LATE, &format!("GET /v2/conversations/{chat}"))["members"].take()
 }
 
 #[test]
 fn a_channel_outlasts_its_suspended_owner_and_is_given_back() {
     let world = &mut world(0, 1..5);
     let chat = create(world, "channel");
-    let listing = format!("PUT /v1/conversations/{chat}/listing");
+    let listing = format!("PUT /v2/conversations/{chat}/listing");
     try_ask(world, OWNER, &listing, &json!({ "is_listed": true })).unwrap();
     set_standing(world, OWNER, Standing::Suspended);
     assert_eq!(role(world, MEMBER, chat), "owner");
     assert_eq!(member_count(world, chat), 1);
-    assert_eq!(tell(world, LATE, "GET /v1/channels")["conversations"], json!([]));
+    assert_eq!(tell(world, LATE, "GET /v2/channels")["items"], json!([]));
     set_standing(world, OWNER, Standing::Active);
     assert_eq!([OWNER, MEMBER].map(|it| role(world, it, chat)), ["owner", "member"]);
     assert_eq!(member_count(world, chat), 2);
-    assert_eq!(tell(world, LATE, "GET /v1/channels")["conversations"][0]["name"], "Tea");
+    assert_eq!(tell(world, LATE, "GET /v2/channels")["items"][0]["name"], "Tea");
 
     // A suspended member is no heir, so the next user who joins is. That one's decision stands.
     set_standing(world, MEMBER, Standing::Suspended);
     set_standing(world, OWNER, Standing::Suspended);
     join(world, LATE, chat).unwrap();
-    tell(world, LATE, &format!("PUT /v1/conversations/{chat}/bans/{}", user(OWNER)));
+    tell(world, LATE, &format!("PUT /v2/conversations/{chat}/bans/{}", user(OWNER)));
     assert_eq!(member_count(world, chat), 1, "a ban does not subtract the account again");
     set_standing(world, OWNER, Standing::Active);
     assert_eq!([OWNER, LATE].map(|it| role(world, it, chat)), ["banned", "owner"]);
     assert_eq!(member_count(world, chat), 1);
-    assert_eq!(tell(world, LATE, "GET /v1/channels")["conversations"], json!([]));
+    assert_eq!(tell(world, LATE, "GET /v2/channels")["items"], json!([]));
 }
 
 #[test]
@@ -275,7 +275,7 @@ fn unread_counts_drop_a_suspended_author_and_get_it_back() {
     }
     say(world, INVITED, chat, "Tea?");
     let badge = |world: &mut World| {
-        let list = tell(world, OWNER, "GET /v1/me/conversations");
+        let list = tell(world, OWNER, "GET /v2/me/conversations");
         ["unread", "mentions"].map(|it| list[it].as_u64().unwrap())
     };
     world.call(&chat, &TakeDownMessage { seq: Seq(1) }).unwrap();
@@ -285,7 +285,7 @@ fn unread_counts_drop_a_suspended_author_and_get_it_back() {
     assert_eq!(badge(world), [1, 0]);
     world.call(&chat, &RestoreMessage { seq: Seq(1) }).unwrap();
     world.call(&chat, &TakeDownMessage { seq: Seq(2) }).unwrap();
-    tell(world, OWNER, &format!("DELETE /v1/conversations/{chat}/messages/3"));
+    tell(world, OWNER, &format!("DELETE /v2/conversations/{chat}/messages/3"));
     assert_eq!(badge(world), [1, 0]);
 
     for standing in [Standing::Active, Standing::Suspended] {
@@ -299,8 +299,8 @@ fn unread_counts_drop_a_suspended_author_and_get_it_back() {
 fn requests_and_invitations_return_after_a_suspension() {
     let world = &mut world(0, 1..4);
     let group = create(world, "group");
-    tell(world, MEMBER, &format!("PUT /v1/conversations/{group}/invitations/{}", user(INVITED)));
-    tell(world, MEMBER, &format!("PUT /v1/me/conversations/{}", user(INVITED)));
+    tell(world, MEMBER, &format!("PUT /v2/conversations/{group}/invitations/{}", user(INVITED)));
+    tell(world, MEMBER, &format!("PUT /v2/me/conversations/{}", user(INVITED)));
     let direct = ConversationId::direct(user(MEMBER), user(INVITED));
     say(world, MEMBER, direct, "Hello");
     set_standing(world, MEMBER, Standing::Suspended);
@@ -309,14 +309,14 @@ fn requests_and_invitations_return_after_a_suspension() {
     set_standing(world, MEMBER, Standing::Active);
     assert!(is_listed(world));
     assert_eq!(role(world, INVITED, group), "invited");
-    let request = tell(world, INVITED, &format!("GET /v1/conversations/{direct}"));
+    let request = tell(world, INVITED, &format!("GET /v2/conversations/{direct}"));
     assert_eq!((&request["is_request"], &request["counts"]["unread"]), (&json!(true), &json!(1)));
 }
 
 #[test]
 fn admins_set_topic_and_category_one_by_one() {
     let world = &mut world(0, 1..3);
-    let patch = format!("PATCH /v1/conversations/{}", create(world, "channel"));
+    let patch = format!("PATCH /v2/conversations/{}", create(world, "channel"));
     try_ask(world, OWNER, &patch, &json!({ "topic": "차".repeat(500), "category": "Drinks" }))
         .unwrap();
     for (by, body, refusal) in [
@@ -338,7 +338,7 @@ fn a_former_member_reports_what_she_could_read() {
         let chat = create(world, "group");
         say(world, OWNER, chat, "Threat");
         let (method, list) = removal.split_once(' ').unwrap();
-        tell(world, OWNER, &format!("{method} /v1/conversations/{chat}/{list}/{}", user(MEMBER)));
+        tell(world, OWNER, &format!("{method} /v2/conversations/{chat}/{list}/{}", user(MEMBER)));
         say(world, OWNER, chat, "Later");
         let message = |seq: u64| json!({ "message": { "conversation": chat, "seq": seq } });
         for (by, subject, is_taken) in [
@@ -348,7 +348,7 @@ fn a_former_member_reports_what_she_could_read() {
             (INVITED, message(1), false),
         ] {
             let report = json!({ "subject": subject, "reason": "abuse" });
-            let refusal = try_ask(world, by, "POST /v1/reports", &report).err();
+            let refusal = try_ask(world, by, "POST /v2/reports", &report).err();
             assert_eq!(refusal, (!is_taken).then_some((404, "subject_unknown")), "{report}");
         }
     }
@@ -358,7 +358,7 @@ fn a_former_member_reports_what_she_could_read() {
 fn an_answer_in_a_thread_leaves_other_messages_unread() {
     let world = &mut world(0, 1..3);
     let chat = create(world, "group");
-    let path = format!("/v1/conversations/{chat}");
+    let path = format!("/v2/conversations/{chat}");
     let counts = |world: &mut World| {
         let counts = tell(world, OWNER, &format!("GET {path}"))["counts"].take();
         ["read", "unread", "mentions"].map(|it| counts[it].as_u64().unwrap())
@@ -417,16 +417,16 @@ fn whom_a_user_has_answered_is_no_stranger() {
         world.pass(Duration::from_mins(2));
         say(world, OWNER, chat, &format!("Answer {turn}"));
     }
-    assert_eq!(world.ask(&dispatcher, &ListDeliveries {}).unwrap().deliveries.len(), 15);
+    assert_eq!(world.ask(&dispatcher, &ListDeliveries {}).unwrap().items.len(), 15);
 }
 
 #[test]
 fn a_new_name_reaches_the_other_user_of_a_direct_conversation() {
     let world = &mut world(0, 1..3);
-    tell(world, MEMBER, &format!("PUT /v1/me/conversations/{}", user(OWNER)));
+    tell(world, MEMBER, &format!("PUT /v2/me/conversations/{}", user(OWNER)));
     say(world, MEMBER, ConversationId::direct(user(MEMBER), user(OWNER)), "Hello");
     for (patch, count) in [(json!({ "about": "Tea" }), 0), (json!({ "display_name": "Mo" }), 1)] {
-        try_ask(world, MEMBER, "PATCH /v1/me/profile", &patch).unwrap();
+        try_ask(world, MEMBER, "PATCH /v2/me/profile", &patch).unwrap();
         world.pass(Duration::from_secs(2));
         let Ok(told) = world.ask(&ChatInboxId(user(OWNER)), &ReadDeliveries { from: Offset(1) });
         let settings = told.changes.iter().filter(|it| it.change == ChatChange::Settings);

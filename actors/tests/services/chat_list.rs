@@ -37,7 +37,7 @@ fn full_list(seed: u64) -> World {
         world.call_as(&caller(SUPPORT), &order(number), &create).expect("it is new");
         world.settle();
     }
-    let more = world.request(&caller(SUPPORT), "POST /v1/conversations", r#"{"name": "More"}"#);
+    let more = world.request(&caller(SUPPORT), "POST /v2/conversations", r#"{"name": "More"}"#);
     assert_eq!(more, Err((409, "conversations_full")));
     world.finalized = Release::NEWEST;
     world
@@ -66,8 +66,8 @@ fn listed(world: &mut World, is_request: Option<bool>) -> (Vec<ConversationId>, 
     let (mut all, mut cursor) = (Vec::new(), Value::Null);
     loop {
         let query = json!({ "is_request": is_request, "cursor": cursor, "limit": 100 });
-        let mut page = ask(world, SUPPORT, "GET /v1/me/conversations", &query);
-        let items = page["conversations"].as_array().expect("a list").iter();
+        let mut page = ask(world, SUPPORT, "GET /v2/me/conversations", &query);
+        let items = page["items"].as_array().expect("a list").iter();
         let ids = items.map(|it| it["conversation"].as_str().expect("a text").parse().ok());
         all.extend(ids.map(|it: Option<ConversationId>| it.expect("an id")));
         cursor = page["next"].take();
@@ -100,10 +100,10 @@ fn a_long_list_is_paged_by_activity_and_has_its_totals() {
     enter(world, 3, order(5));
     world.settle();
     say(world, CUSTOMER, order(5), "Large");
-    ask(world, SUPPORT, &format!("PUT /v1/conversations/{}/read", order(6)), &json!({ "seq": 1 }));
-    let mute = format!("PUT /v1/conversations/{}/mute", order(7));
+    ask(world, SUPPORT, &format!("PUT /v2/conversations/{}/read", order(6)), &json!({ "seq": 1 }));
+    let mute = format!("PUT /v2/conversations/{}/mute", order(7));
     ask(world, SUPPORT, &mute, &json!({ "is_muted": true }));
-    tell(world, SUPPORT, &format!("POST /v1/conversations/{request}/members"));
+    tell(world, SUPPORT, &format!("POST /v2/conversations/{request}/members"));
     let leave = RemoveFromConversation { user: user(SUPPORT) };
     world.call_as(&caller(SUPPORT), &order(0), &leave).unwrap();
     let (all, unread) = listed(world, Some(false));
@@ -113,11 +113,11 @@ fn a_long_list_is_paged_by_activity_and_has_its_totals() {
     let inbox = ChatInboxId(user(SUPPORT));
     let page = PageInbox { is_request: None, cursor: None, limit: PageLimit::default() };
     assert_eq!(world.ask(&inbox, &page).unwrap().polled, [order(5)], "only the large one is asked");
-    ask(world, SUPPORT, "POST /v1/conversations", &json!({ "name": "More" }));
+    ask(world, SUPPORT, "POST /v2/conversations", &json!({ "name": "More" }));
     let searched = world.ask(&inbox, &ReadableConversations {}).unwrap().conversations;
     assert_eq!(searched.len(), UNINDEXED_MAX + 1);
     let last = json!({ "cursor": format!("conversations.{}", order(UNINDEXED_MAX - 1)) });
-    let export = ask(world, SUPPORT, "GET /v1/me/export", &last);
+    let export = ask(world, SUPPORT, "GET /v2/me/export", &last);
     assert!(export["items"].to_string().contains(&request.to_string()), "{export}");
     assert_eq!(world.dead_letters, 0);
 }

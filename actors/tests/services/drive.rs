@@ -18,7 +18,7 @@ const ANN: DriveId = DriveId(UserId(Id(1)));
 const BEN: DriveId = DriveId(UserId(Id(2)));
 
 fn request(world: &mut World, line: &str, fields: &Value) -> Answered {
-    world.request(&Caller::Account(ANN.0.0), &line.replace(' ', " /v1/drive/"), &fields.to_string())
+    world.request(&Caller::Account(ANN.0.0), &line.replace(' ', " /v2/drive/"), &fields.to_string())
 }
 
 fn commit(world: &mut World, mut file: Value) -> Answered {
@@ -193,7 +193,7 @@ fn members_follow_a_save_and_not_a_name() {
         share(world, "/n.md");
         webdav(world, steps);
         let page = request(world, "GET entries", &json!({})).unwrap();
-        let paths = page["entries"].as_array().unwrap().iter().filter_map(|it| it["path"].as_str());
+        let paths = page["items"].as_array().unwrap().iter().filter_map(|it| it["path"].as_str());
         let shared: Vec<_> = paths.filter(|it| found(world, it).is_some()).collect();
         assert_eq!(shared, expected.as_slice(), "{steps}");
     }
@@ -229,9 +229,9 @@ fn shown(world: &mut World, key: ShareKey) -> Option<u64> {
 fn revisions(world: &mut World, key: ShareKey, [own, path]: [&str; 2]) -> Vec<u64> {
     let (ben, share) = (Caller::Account(BEN.0.0), Some(key));
     let list = ListDriveRevisions { share, path: path.parse().expect("a path") };
-    let listed = world.operate(&ben, |cx| cx.ask(&ANN, &list)).expect("he is a member").revisions;
+    let listed = world.operate(&ben, |cx| cx.ask(&ANN, &list)).expect("he is a member").items;
     let all = ListDriveRevisions { share: None, path: own.parse().expect("a path") };
-    for it in world.ask(&ANN, &all).expect("it is there").revisions {
+    for it in world.ask(&ANN, &all).expect("it is there").items {
         let (path, revision) = (list.path.clone(), it.revision);
         let find = FindRevision { share, path: path.clone(), revision: Some(revision) };
         let found = world.operate(&ben, |cx| cx.ask(&ANN, &find));

@@ -70,7 +70,7 @@ pub(crate) fn delete(world: &mut World, author: u128, post: PostId) {
 
 pub(crate) fn home(world: &mut World, reader: u128, fields: &Value) -> Answered {
     let caller = Caller::Account(user(reader).0);
-    world.request(&caller, "GET /v1/me/feed", &fields.to_string())
+    world.request(&caller, "GET /v2/me/feed", &fields.to_string())
 }
 
 pub(crate) fn posts(page: &Value) -> Vec<PostId> {
@@ -234,15 +234,15 @@ fn pages_of_the_longest_posts_fit() {
     let page = home(&mut world, 1, &json!({ "limit": 100 })).expect("a page");
     let items = page["items"].as_array().expect("a list");
     assert_eq!((items.len(), &items[99]["body"]), (100, &body.into()));
-    let (mut found, mut fields) = (0, json!({ "limit": 100 }));
-    let line = format!("GET /v1/users/{}/posts", Id(1));
+    let (mut found, mut fields) = (0, json!({ "author": user(1), "limit": 100 }));
+    let line = "GET /v2/posts";
     for _ in 0..2 {
         let page =
-            world.request(&Caller::Account(Id(1)), &line, &fields.to_string()).expect("a page");
-        found += page["posts"].as_array().expect("a list").len();
-        fields["before"] = page["next"].clone();
+            world.request(&Caller::Account(Id(1)), line, &fields.to_string()).expect("a page");
+        found += page["items"].as_array().expect("a list").len();
+        fields["cursor"] = page["next"].clone();
     }
-    assert_eq!((found, fields["before"].is_null()), (100, true));
+    assert_eq!((found, fields["cursor"].is_null()), (100, true));
 }
 
 #[test]
@@ -372,7 +372,7 @@ fn following_needs_somebody_to_follow() {
         (user(9), Err((404, "user_unknown"))),
     ];
     for (whom, expected) in cases {
-        let line = format!("PUT /v1/me/following/{whom}");
+        let line = format!("PUT /v2/me/following/{whom}");
         let found = world.request(&Caller::Account(Id(1)), &line, "{}");
         assert_eq!(found, expected, "{whom}");
     }
@@ -409,14 +409,9 @@ fn a_fan_out_takes_no_more_than_the_limit() {
 #[test]
 fn strange_cursors_and_limits_are_refused() {
     let mut world = world(0, 1..2);
-    let cases = [
-        (json!({ "cursor": "" }), "cursor_invalid"),
-        (json!({ "cursor": "1-x" }), "cursor_invalid"),
-        (json!({ "limit": 0 }), "invalid_input"),
-        (json!({ "limit": 101 }), "invalid_input"),
-    ];
-    for (fields, code) in cases {
-        assert_eq!(home(&mut world, 1, &fields), Err((422, code)), "{fields}");
+    let cursors = ["", "1-x"].map(|it| json!({ "cursor": it }));
+    for fields in cursors.into_iter().chain([0, 101].map(|it| json!({ "limit": it }))) {
+        assert_eq!(home(&mut world, 1, &fields), Err((422, "invalid_input")), "{fields}");
     }
 }
 
@@ -424,21 +419,47 @@ fn strange_cursors_and_limits_are_refused() {
 fn posts_are_found_under_their_author() {
     let mut world = world(0, 1..3);
     let author = Caller::Account(Id(1));
-    let published = world.request(&author, "POST /v1/me/feed", r#"{"body": "a"}"#);
+    let published = world.request(&author, "POST /v2/posts", r#"{"body": "a"}"#);
     let post = published.expect("a body")["post"].as_str().expect("a text").to_owned();
-    let of = |author: u128| format!("GET /v1/users/{}/posts", user(author));
+    let history = |author: u128| format!("GET /v2/users/{}/posts/{post}/history", user(author));
+    let list = |author: u128| ("GET /v2/posts".to_owned(), json!({ "author": user(author) }));
     let cases = [
-        (format!("{}/{post}", of(1)), None),
-        (format!("{}/{post}", of(2)), Some((404, "post_unknown"))),
-        (of(1), None),
-        (of(2), None),
-        (of(9), Some((404, "user_unknown"))),
+        ((format!("GET /v2/posts/{post}"), json!({})), None),
+        ((history(1), json!({})), None),
+        ((history(2), json!({})), Some((404, "post_unknown"))),
+        (list(1), None),
+        (list(2), None),
+        (list(9), Some((404, "user_unknown"))),
     ];
-    for (line, expected) in cases {
-        assert_eq!(world.request(&author, &line, "{}").err(), expected, "{line}");
+    for ((line, fields), expected) in cases {
+        let answered = world.request(&author, &line, &fields.to_string());
+        assert_eq!(answered.err(), expected, "{line} {fields}");
     }
     let blank = world.call(&AuthorId(user(1)), &Publish { body: " ".into() });
     assert_eq!(blank, Err(PublishError::BodyBlank));
+}
+
+#[test]
+fn an_acknowledged_post_is_found_however_far_messages_lag() {
+    for is_stuck in [false, true] {
+        let world = &mut world(0, 1..3);
+        let (author, other) = (Caller::Account(Id(1)), Caller::Account(Id(2)));
+        (world.is_stuck, world.messages_per_pause) = (is_stuck, 100);
+        // A second command is sent only if the entry of the index is late.
+        world.commands_left = Some(1 + usize::from(is_stuck));
+        let post = world.request(&author, "POST /v2/posts", r#"{"body": "a"}"#).expect("a post");
+        let path = format!("/v2/posts/{}", post["post"].as_str().expect("an id"));
+
+        (world.is_stuck, world.commands_left) = (true, None);
+        for reader in [&author, &other, &Caller::Anyone] {
+            let read = world.request(reader, &format!("GET {path}"), "{}");
+            assert_eq!(read.expect("it is acknowledged")["body"], "a");
+        }
+        world.request(&author, &format!("PATCH {path}"), r#"{"body": "b"}"#).expect("her post");
+        world.request(&author, &format!("DELETE {path}"), "{}").expect("her post");
+        let read = world.request(&other, &format!("GET {path}"), "{}");
+        assert_eq!(read, Err((404, "post_unknown")));
+    }
 }
 
 #[test]
@@ -459,7 +480,7 @@ fn edits_push_no_post_out_of_a_feed() {
         }
     }
     world.settle();
-    let public = world.request(&Caller::Anyone, "GET /v1/public/posts", "{}").unwrap();
+    let public = world.request(&Caller::Anyone, "GET /v2/public/posts", "{}").unwrap();
     assert_eq!(posts(&public), [edited, other]);
     assert_eq!(read_all(world, 3, 20, |_| ()), [edited, other]);
 }

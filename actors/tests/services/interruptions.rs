@@ -30,7 +30,7 @@ pub(crate) const ANN: UserId = UserId(Id(1));
 const BEN: UserId = UserId(Id(2));
 pub(crate) const AS_ANN: Caller = Caller::Account(ANN.0);
 pub(crate) const PASSWORD: &str = "long enough";
-const LINK: &str = "POST /v1/me/identities";
+const LINK: &str = "POST /v2/me/identities";
 
 /// The caller, method and path, and fields.
 type Request = (Caller, String, Value);
@@ -72,7 +72,7 @@ pub(crate) fn must(world: &mut World, caller: &Caller, line: &str, fields: &Valu
 
 pub(crate) fn register(world: &mut World, user: UserId, fields: &Value) {
     world
-        .request_again(user.0, &Caller::Anyone, "POST /v1/accounts", &fields.to_string())
+        .request_again(user.0, &Caller::Anyone, "POST /v2/accounts", &fields.to_string())
         .expect("a free handle");
     world.settle();
 }
@@ -102,7 +102,7 @@ fn owner(world: &World, handle: &str) -> Option<UserId> {
 
 fn logs_in(world: &mut World, password: &str) -> bool {
     let fields = json!({ "handle": "ann", "password": password }).to_string();
-    world.request(&Caller::Anyone, "POST /v1/sessions", &fields).is_ok()
+    world.request(&Caller::Anyone, "POST /v2/sessions", &fields).is_ok()
 }
 
 fn linked_count(world: &World) -> usize {
@@ -120,7 +120,7 @@ fn a_new_password_comes_with_its_session() {
     assert_atomic(
         |world| {
             register(world, ANN, &with_password("ann"));
-            (AS_ANN, "PUT /v1/me/password".into(), json!({ "old": PASSWORD, "new": "another one" }))
+            (AS_ANN, "PUT /v2/me/password".into(), json!({ "old": PASSWORD, "new": "another one" }))
         },
         |world| {
             let sessions = world.ask(&ANN, &ListSessions {}).unwrap().sessions.len();
@@ -172,7 +172,7 @@ fn a_ticket_is_spent_only_with_its_temporary_password() {
             register(world, ANN, &json!({ "handle": "ann", "cookie": first }));
             let cookie = visit_provider(world);
             before.replace(Some((cookie.clone(), world.ask(&ANN, &Credentials {}))));
-            (AS_ANN, "POST /v1/me/temporary-password".into(), json!({ "cookie": cookie }))
+            (AS_ANN, "POST /v2/me/temporary-password".into(), json!({ "cookie": cookie }))
         },
         |world| {
             let (cookie, hash) = before.take().unwrap();
@@ -193,7 +193,7 @@ fn an_account_of_a_provider_comes_with_its_identity() {
                     cookie.replace(visit_provider(world));
                     let fields =
                         json!({ "handle": "ann", "cookie": cookie, "invitation": invitation });
-                    (Caller::Anyone, "POST /v1/accounts".into(), fields)
+                    (Caller::Anyone, "POST /v2/accounts".into(), fields)
                 },
                 |world| {
                     let list = |it| world.ask(&IdentityOwnerId(it), &ListIdentities {}).unwrap();
@@ -212,7 +212,7 @@ fn a_taken_handle_costs_no_ticket() {
     register(&mut world, BEN, &with_password("ben"));
     let cookie = visit_provider(&mut world);
     let fields = json!({ "handle": "ben", "cookie": cookie }).to_string();
-    let refused = world.request_again(ANN.0, &Caller::Anyone, "POST /v1/accounts", &fields);
+    let refused = world.request_again(ANN.0, &Caller::Anyone, "POST /v2/accounts", &fields);
     assert_eq!((refused, linked_count(&world)), (Err((409, "handle_taken")), 0));
     register(&mut world, UserId(Id(3)), &json!({ "handle": "ann", "cookie": cookie }));
 }
@@ -260,22 +260,22 @@ fn next_mail(world: &mut World) -> Line {
 pub(crate) fn set_mail_address(world: &mut World) {
     let address = Address::Mail { address: "ann@example.org".into() };
     let target = address.target();
-    must(world, &AS_ANN, "POST /v1/me/notifications/targets", &json!({ "address": address }));
+    must(world, &AS_ANN, "POST /v2/me/notifications/targets", &json!({ "address": address }));
     let code = next_mail(world).excerpt;
-    let line = format!("POST /v1/me/notifications/targets/{target}/code");
+    let line = format!("POST /v2/me/notifications/targets/{target}/code");
     must(world, &AS_ANN, &line, &json!({ "code": code }));
     world.call(&DispatcherId(ANN), &SetMailAddress { target }).expect("it is confirmed");
 }
 
 /// Yields the token in the mail.
 pub(crate) fn mail_reset_link(world: &mut World) -> String {
-    must(world, &Caller::Anyone, "POST /v1/reset-links", &json!({ "account": "ann" }));
+    must(world, &Caller::Anyone, "POST /v2/reset-links", &json!({ "account": "ann" }));
     next_mail(world).link.expect("a link").split_once('#').expect("a token").1.to_owned()
 }
 
 #[test]
 fn a_reset_link_is_spent_only_with_its_password() {
-    let (token, line) = (RefCell::new(String::new()), "POST /v1/reset-links/redemption");
+    let (token, line) = (RefCell::new(String::new()), "POST /v2/reset-links/redemption");
     assert_atomic(
         |world| {
             register(world, ANN, &with_password("ann"));
@@ -294,19 +294,19 @@ fn a_reset_link_is_spent_only_with_its_password() {
 fn invite(world: &mut World, handle: &str) -> Value {
     world.configure = register_with::<RegisterInvited>;
     let fields = json!({ "uses_max": 1, "hours": 1 });
-    let code = &must(world, &Caller::Operator, "POST /v1/moderation/invitations", &fields)["code"];
+    let code = &must(world, &Caller::Operator, "POST /v2/moderation/invitations", &fields)["code"];
     json!({ "handle": handle, "password": PASSWORD, "invitation": code })
 }
 
 fn invitation_uses(world: &mut World) -> Value {
-    let page = must(world, &Caller::Operator, "GET /v1/moderation/invitations", &json!({}));
-    page["invitations"][0]["uses"].clone()
+    let page = must(world, &Caller::Operator, "GET /v2/moderation/invitations", &json!({}));
+    page["items"][0]["uses"].clone()
 }
 
 #[test]
 fn an_invitation_is_spent_only_with_its_account() {
     assert_atomic(
-        |world| (Caller::Anyone, "POST /v1/accounts".into(), invite(world, "ann")),
+        |world| (Caller::Anyone, "POST /v2/accounts".into(), invite(world, "ann")),
         |world| json!([invitation_uses(world), logs_in(world, PASSWORD)]),
     );
 }
@@ -316,7 +316,7 @@ fn a_taken_handle_has_cost_no_invitation_when_it_is_refused() {
     let mut world = World::new(0);
     register(&mut world, ANN, &with_password("ann"));
     let fields = invite(&mut world, "ann").to_string();
-    let refused = world.request(&Caller::Anyone, "POST /v1/accounts", &fields);
+    let refused = world.request(&Caller::Anyone, "POST /v2/accounts", &fields);
     assert_eq!((refused, invitation_uses(&mut world)), (Err((409, "handle_taken")), json!(0)));
 }
 
@@ -326,11 +326,11 @@ fn a_pending_account_comes_with_its_reason() {
         |world| {
             world.configure = register_with::<RegisterForApproval>;
             let fields = json!({ "handle": "ann", "password": PASSWORD, "reason": "Birds." });
-            (Caller::Anyone, "POST /v1/accounts".into(), fields)
+            (Caller::Anyone, "POST /v2/accounts".into(), fields)
         },
         |world| {
-            let page = must(world, &Caller::Operator, "GET /v1/moderation/accounts", &json!({}));
-            json!([page["accounts"][0]["standing"], page["accounts"][0]["reason"]])
+            let page = must(world, &Caller::Operator, "GET /v2/moderation/accounts", &json!({}));
+            json!([page["items"][0]["standing"], page["items"][0]["reason"]])
         },
     );
 }
@@ -339,7 +339,7 @@ fn a_pending_account_comes_with_its_reason() {
 fn an_external_user_comes_with_its_profile() {
     let fields = json!({ "handle": "ann", "display_name": " Ann ", "custom": { "plan": 1 } });
     assert_atomic(
-        |_| (Caller::Operator, "PUT /v1/operator/users/7".into(), fields.clone()),
+        |_| (Caller::Operator, "PUT /v2/operator/users/7".into(), fields.clone()),
         |world| {
             let profile = owner(world, "ann").map(|it| world.ask(&it, &ReadProfile {}).unwrap());
             json!(profile.map(|it| (it.display_name, it.custom)))
@@ -354,12 +354,12 @@ fn evidence_is_erased_only_with_its_account() {
             register(world, ANN, &with_password("ann"));
             register(world, BEN, &with_password("ben"));
             let report = json!({ "subject": { "account": BEN }, "reason": "abuse" });
-            must(world, &AS_ANN, "POST /v1/reports", &report);
-            (Caller::Operator, "DELETE /v1/operator/accounts/ben".into(), json!({}))
+            must(world, &AS_ANN, "POST /v2/reports", &report);
+            (Caller::Operator, "DELETE /v2/operator/accounts/ben".into(), json!({}))
         },
         |world| {
-            let page = must(world, &Caller::Operator, "GET /v1/moderation/cases", &json!({}));
-            json!([page["cases"][0]["evidence"][0].is_object(), owner(world, "ben").is_some()])
+            let page = must(world, &Caller::Operator, "GET /v2/moderation/cases", &json!({}));
+            json!([page["items"][0]["evidence"][0].is_object(), owner(world, "ben").is_some()])
         },
     );
 }
@@ -371,10 +371,10 @@ fn a_message_to_a_follower_is_no_request() {
         |world| {
             register(world, ANN, &with_password("ann"));
             register(world, BEN, &with_password("ben"));
-            must(world, &as_ben, &format!("PUT /v1/me/following/{ANN}"), &json!({}));
+            must(world, &as_ben, &format!("PUT /v2/me/following/{ANN}"), &json!({}));
             let opened =
-                must(world, &AS_ANN, &format!("PUT /v1/me/conversations/{BEN}"), &json!({}));
-            chat.replace(format!("/v1/conversations/{}", opened["conversation"].as_str().unwrap()));
+                must(world, &AS_ANN, &format!("PUT /v2/me/conversations/{BEN}"), &json!({}));
+            chat.replace(format!("/v2/conversations/{}", opened["conversation"].as_str().unwrap()));
             let line = format!("POST {}/messages", chat.borrow());
             (AS_ANN, line, json!({ "client_id": "a", "body": "Tea?" }))
         },
@@ -393,7 +393,7 @@ fn a_member_who_is_added_after_a_block_leaves_the_list() {
     world.settle();
     world.call(&lists, &AddMember { list, user: BEN }).unwrap();
     world.settle();
-    assert_eq!(world.ask(&lists, &MyLists {}).unwrap().lists[0].members, 0);
+    assert_eq!(world.ask(&lists, &MyLists {}).unwrap().items[0].members, 0);
 }
 
 #[test]
@@ -410,7 +410,7 @@ fn all_partitions_of_a_queue_are_paused_or_purged() {
                     let jobs = vec![NewJob::new(JobId(Id(1)), &())];
                     world.call(&partition, &Enqueue { jobs }).unwrap();
                 }
-                let line = format!("{method} /v1/operator/queues/{queue}/{action}");
+                let line = format!("{method} /v2/operator/queues/{queue}/{action}");
                 (Caller::Operator, line, fields.clone())
             },
             |world| {
@@ -428,6 +428,6 @@ fn a_refusal_after_a_change_is_partly_done() {
     let fields = json!({ "handle": "ann", "cookie": visit_provider(&mut world) }).to_string();
     // The list that the new account gets is full, so it opens and its identity is refused.
     (0..10).for_each(|it| link_other(&mut world, it));
-    let refused = world.request_again(ANN.0, &Caller::Anyone, "POST /v1/accounts", &fields);
+    let refused = world.request_again(ANN.0, &Caller::Anyone, "POST /v2/accounts", &fields);
     assert_eq!((refused, owner(&world, "ann")), (Err((409, "partly_done")), Some(ANN)));
 }

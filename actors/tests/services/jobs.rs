@@ -175,7 +175,7 @@ fn a_busy_partition_refuses_the_whole_sweep_or_runs_it_later() {
     let (mut world, last) = (World::new(0), queue().partitions().last().unwrap());
     backlog(&mut world, None);
     world.call(&last, &StartSweep { sweep: Sweep::RetryDead }).unwrap();
-    let line = "POST /v1/operator/queues/mail.send/sweep";
+    let line = "POST /v2/operator/queues/mail.send/sweep";
     let refused = world.request(&Caller::Operator, line, r#"{"sweep":"purge"}"#);
     assert_eq!(refused, Err((409, "queue_sweep_running")));
     assert_eq!(world.ask(&queue().first_partition(), &ReadPartition {}).unwrap().sweep, None);

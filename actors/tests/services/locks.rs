@@ -29,7 +29,7 @@ fn request(world: &mut World, by: u128, line: &str, fields: &Value) -> Answered 
 
 /// Locks or unlocks the account. Its sweep has only begun.
 fn lock(world: &mut World, is_locked: bool) {
-    ask(world, AUTHOR, "PATCH /v1/me/profile", &json!({ "is_locked": is_locked }));
+    ask(world, AUTHOR, "PATCH /v2/me/profile", &json!({ "is_locked": is_locked }));
     world.settle();
 }
 
@@ -40,7 +40,7 @@ fn count(page: &Value) -> usize {
 /// How many posts the tag lists, whoever may read them.
 fn tagged(world: &mut World) -> usize {
     world.pass(Duration::from_secs(1));
-    count(&ask(world, AUTHOR, "GET /v1/tags/tea/posts", &json!({ "limit": 100 })))
+    count(&ask(world, AUTHOR, "GET /v2/tags/tea/posts", &json!({ "limit": 100 })))
 }
 
 #[test]
@@ -55,9 +55,9 @@ fn pages_follow_a_lock_that_comes_and_goes() {
             is_locked = world.below(2) == 0;
             lock(world, is_locked);
             let fields = json!({ "author": user(AUTHOR), "cursor": cursor, "limit": 10 });
-            let strange = request(world, STRANGER, "GET /v1/posts", &fields).unwrap();
+            let strange = request(world, STRANGER, "GET /v2/posts", &fields).unwrap();
             assert_eq!(count(&strange), if is_locked { 0 } else { 10 });
-            let mut page = request(world, FOLLOWER, "GET /v1/posts", &fields).unwrap();
+            let mut page = request(world, FOLLOWER, "GET /v2/posts", &fields).unwrap();
             (read, cursor) = (read + count(&page), page["next"].take());
         }
         assert_eq!((read, cursor), (80, Value::Null));
@@ -88,9 +88,9 @@ fn neither_a_restore_nor_the_end_of_a_suspension_lifts_a_lock() {
 fn the_backfill_applies_a_lock_of_release_4() {
     let world = &mut three(0);
     world.finalized = Release(4);
-    let old = format!("GET /v1/posts/{}", publish(world, AUTHOR, &json!({ "body": "old" })));
+    let old = format!("GET /v2/posts/{}", publish(world, AUTHOR, &json!({ "body": "old" })));
     lock(world, true);
-    let new = ask(world, AUTHOR, "POST /v1/posts", &json!({ "body": "new" }));
+    let new = ask(world, AUTHOR, "POST /v2/posts", &json!({ "body": "new" }));
     assert_eq!(new["visibility"], "followers");
 
     world.finalized = Release::NEWEST;
@@ -105,8 +105,8 @@ fn a_poll_of_a_locked_account_is_for_its_followers_before_a_post_shows_it() {
     let world = &mut three(0);
     lock(world, true);
     let open = json!({ "question": "Tea?", "choices": ["Yes", "No"], "lasting_seconds": 600 });
-    let poll = ask(world, AUTHOR, "POST /v1/polls", &open)["poll"].take();
-    let line = format!("GET /v1/polls/{}", poll.as_str().unwrap());
+    let poll = ask(world, AUTHOR, "POST /v2/polls", &open)["poll"].take();
+    let line = format!("GET /v2/polls/{}", poll.as_str().unwrap());
     assert_eq!(request(world, STRANGER, &line, &json!({})), Err((404, "poll_unknown")));
     assert_eq!(tell(world, FOLLOWER, &line)["question"], "Tea?");
 }
@@ -119,10 +119,10 @@ fn an_edit_narrows_the_audience_and_never_widens_it() {
     let comment = publish(world, AUTHOR, &json!({ "body": "#tea", "reply_to": reply_to }));
     let post = publish(world, AUTHOR, &json!({ "body": "#tea" }));
     let narrow = |world: &mut World, post: &str, visibility: &str| {
-        let line = format!("PATCH /v1/posts/{post}");
+        let line = format!("PATCH /v2/posts/{post}");
         let changed = request(world, AUTHOR, &line, &json!({ "visibility": visibility }));
         world.settle();
-        let line = format!("GET /v1/posts/{post}");
+        let line = format!("GET /v2/posts/{post}");
         changed
             .map(|_| [FOLLOWER, STRANGER].map(|it| request(world, it, &line, &json!({})).is_ok()))
     };
@@ -132,17 +132,17 @@ fn an_edit_narrows_the_audience_and_never_widens_it() {
     assert_eq!(narrow(world, &comment, "mentioned"), Ok([false, true]));
 
     assert_eq!(tagged(world), 0);
-    assert_eq!(count(&tell(world, AUTHOR, "GET /v1/me/feed")), 0);
-    assert_eq!(tell(world, FOLLOWER, &format!("GET /v1/posts/{top}"))["engagement"]["comments"], 0);
-    tell(world, AUTHOR, &format!("DELETE /v1/posts/{post}"));
-    assert_eq!(tell(world, AUTHOR, &format!("GET /v1/users/{}/counts", user(AUTHOR)))["posts"], 0);
+    assert_eq!(count(&tell(world, AUTHOR, "GET /v2/me/feed")), 0);
+    assert_eq!(tell(world, FOLLOWER, &format!("GET /v2/posts/{top}"))["engagement"]["comments"], 0);
+    tell(world, AUTHOR, &format!("DELETE /v2/posts/{post}"));
+    assert_eq!(tell(world, AUTHOR, &format!("GET /v2/users/{}/counts", user(AUTHOR)))["posts"], 0);
 }
 
 #[test]
 fn a_feed_shows_an_edit_to_the_readers_of_its_post() {
     let world = &mut three(0);
     let post = publish(world, AUTHOR, &json!({ "body": "open", "visibility": "followers" }));
-    ask(world, AUTHOR, &format!("PATCH /v1/posts/{post}"), &json!({ "body": "taken" }));
+    ask(world, AUTHOR, &format!("PATCH /v2/posts/{post}"), &json!({ "body": "taken" }));
     let items = [FeedItem::Edited { author: user(AUTHOR), post: post.parse().unwrap() }];
     let shown = [FOLLOWER, STRANGER].map(|reader| {
         let caller = Caller::Account(user(reader).0);

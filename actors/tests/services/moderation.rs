@@ -19,8 +19,8 @@ const MIA: UserId = UserId(Id(3));
 const FILE: FileId = FileId(Id(4));
 const PASSWORD: &str = "long enough";
 const MINUTE: Duration = Duration::from_mins(1);
-const ERASE: &str = "DELETE /v1/operator/accounts/ann";
-const ACTIONS: &str = "POST /v1/moderation/actions";
+const ERASE: &str = "DELETE /v2/operator/accounts/ann";
+const ACTIONS: &str = "POST /v2/moderation/actions";
 
 /// A site with the moderator mia, on which ann has sent ben a rude message with a file.
 struct Site {
@@ -36,21 +36,21 @@ impl Site {
         let world = &mut site.world;
         for (user, handle) in [(ANN, "ann"), (BEN, "ben"), (MIA, "mia")] {
             let body = json!({ "handle": handle, "password": PASSWORD }).to_string();
-            world.request_again(user.0, &Caller::Anyone, "POST /v1/accounts", &body).expect("free");
+            world.request_again(user.0, &Caller::Anyone, "POST /v2/accounts", &body).expect("free");
         }
-        world.request(&Caller::Operator, "PUT /v1/operator/moderators/mia", "{}").expect("known");
+        world.request(&Caller::Operator, "PUT /v2/operator/moderators/mia", "{}").expect("known");
         let (name, content_type) = ("a.txt".to_owned(), String::new());
         let add = AddFile { file: FILE, name, content_type, bytes: 1 };
         world.call(&LibraryId(ANN), &add).expect("there is room");
         let Ok(()) = world
             .call(&LibraryId(ANN), &NoteProcessed { file: FILE, outcome: Outcome::Ready(None) });
 
-        let chat = site.must(ANN, &format!("PUT /v1/me/conversations/{BEN}"), &json!({}));
+        let chat = site.must(ANN, &format!("PUT /v2/me/conversations/{BEN}"), &json!({}));
         let chat = chat["conversation"].as_str().expect("an id");
         let message = json!({ "client_id": "a", "body": "Rude.", "files": [FILE] });
-        site.must(ANN, &format!("POST /v1/conversations/{chat}/messages"), &message);
+        site.must(ANN, &format!("POST /v2/conversations/{chat}/messages"), &message);
         site.subject = json!({ "message": { "conversation": chat, "seq": 1 } });
-        site.address = format!("/v1/conversations/{chat}/messages/1");
+        site.address = format!("/v2/conversations/{chat}/messages/1");
         site.world.settle();
         site
     }
@@ -64,7 +64,7 @@ impl Site {
     }
 
     fn report(&mut self) -> Answered {
-        self.send(BEN, "POST /v1/reports", &json!({ "subject": self.subject, "reason": "abuse" }))
+        self.send(BEN, "POST /v2/reports", &json!({ "subject": self.subject, "reason": "abuse" }))
     }
 
     fn delete(&mut self) {
@@ -74,16 +74,16 @@ impl Site {
 
     /// The cases on which a moderator has acted.
     fn closed(&mut self) -> Value {
-        self.must(MIA, "GET /v1/moderation/cases", &json!({ "state": "taken_down" }))["cases"]
+        self.must(MIA, "GET /v2/moderation/cases", &json!({ "state": "taken_down" }))["items"]
             .take()
     }
 
     /// The reported text, and whether the file is still stored.
     fn kept(&mut self) -> (Value, bool) {
-        let queue = self.must(MIA, "GET /v1/moderation/cases", &json!({}));
+        let queue = self.must(MIA, "GET /v2/moderation/cases", &json!({}));
         let locate =
             LocateFile { file: FILE, size: AnySize::Named(Size::Original), takes_webp: false };
-        let text = queue["cases"][0]["evidence"][0]["content"]["texts"][0].clone();
+        let text = queue["items"][0]["evidence"][0]["content"]["texts"][0].clone();
         (text, self.world.ask(&LibraryId(ANN), &locate).is_ok())
     }
 }
@@ -102,7 +102,7 @@ fn evidence_outlasts_edit_deletion_and_suspension_in_any_order() {
                     reported = text;
                 }
                 "edit" => {
-                    let line = format!("PUT {}", site.address);
+                    let line = format!("PATCH {}", site.address);
                     if site.send(ANN, &line, &json!({ "body": "Kind." })).is_ok() {
                         text = Some("Kind.");
                     }
@@ -138,7 +138,7 @@ fn evidence_ends_with_its_time_its_case_or_an_erasure() {
         let mut site = Site::new(1);
         site.report().unwrap();
         if is_closed {
-            site.must(ANN, "POST /v1/me/deletion", &json!({ "password": PASSWORD }));
+            site.must(ANN, "POST /v2/me/deletion", &json!({ "password": PASSWORD }));
         } else {
             site.delete();
         }
@@ -190,7 +190,7 @@ fn a_suspended_account_keeps_its_case_while_that_has_evidence() {
         site.subject = json!({ "account": ANN });
         // The dismissal of a later report erases only the copy of that one.
         for (about, action) in [("Rude.", "suspend"), ("Kind.", "dismiss")] {
-            site.must(ANN, "PATCH /v1/me/profile", &json!({ "about": about }));
+            site.must(ANN, "PATCH /v2/me/profile", &json!({ "about": about }));
             site.report().unwrap();
             for action in [action, "unsuspend"] {
                 site.must(MIA, ACTIONS, &json!({ "action": action, "subject": site.subject }));
@@ -209,11 +209,11 @@ fn a_suspended_account_keeps_its_case_while_that_has_evidence() {
 fn a_conversation_that_its_owner_has_cleared_keeps_its_evidence() {
     let mut site = Site::new(1);
     let new = json!({ "name": "Rude.", "invited": [BEN] });
-    let group = site.must(ANN, "POST /v1/conversations", &new)["conversation"].take();
+    let group = site.must(ANN, "POST /v2/conversations", &new)["conversation"].take();
     site.world.settle();
     site.subject = json!({ "conversation": group });
     site.report().unwrap();
-    let rename = format!("PATCH /v1/conversations/{}", group.as_str().unwrap());
+    let rename = format!("PATCH /v2/conversations/{}", group.as_str().unwrap());
     site.must(ANN, &rename, &json!({ "name": "…" }));
     for _ in 0..2 {
         site.must(MIA, ACTIONS, &json!({ "action": "take_down", "subject": site.subject }));
@@ -243,17 +243,17 @@ fn a_file_is_for_its_owner_until_it_is_attached() {
 #[test]
 fn moderators_are_notified_of_open_cases_but_not_of_their_own() {
     let mut site = Site::new(1);
-    site.world.request(&Caller::Operator, "PUT /v1/operator/moderators/ann", "{}").unwrap();
+    site.world.request(&Caller::Operator, "PUT /v2/operator/moderators/ann", "{}").unwrap();
     let notified = |site: &mut Site| {
         site.world.settle();
         [ANN, BEN, MIA].map(|it| {
-            site.must(it, "GET /v1/me/notifications", &json!({})).to_string().contains("\"report\"")
+            site.must(it, "GET /v2/me/notifications", &json!({})).to_string().contains("\"report\"")
         })
     };
     site.report().unwrap();
     site.delete();
     assert_eq!(notified(&mut site), [false, false, true]);
-    assert_eq!(site.must(ANN, "GET /v1/moderation/cases", &json!({}))["cases"], json!([]));
+    assert_eq!(site.must(ANN, "GET /v2/moderation/cases", &json!({}))["items"], json!([]));
     let dismiss = json!({ "action": "dismiss", "subject": site.subject });
     assert_eq!(site.send(ANN, ACTIONS, &dismiss), Err((403, "moderation_own_subject")));
     site.must(MIA, ACTIONS, &dismiss);
@@ -267,7 +267,7 @@ fn a_reported_video_is_processed_although_its_owner_cancels_it() {
     site.world.call(&LibraryId(ANN), &add).unwrap();
     let Ok(()) = site.world.call(&LibraryId(ANN), &NoteProcessed { file, outcome: Outcome::Video });
     site.world.settle();
-    let cancel = format!("POST /v1/videos/{}/cancel", file.0);
+    let cancel = format!("POST /v2/videos/{}/cancel", file.0);
     assert_eq!(site.must(ANN, &cancel, &json!({}))["state"], "cancelled");
 
     let line = format!("POST {}", site.address.trim_end_matches("/1"));

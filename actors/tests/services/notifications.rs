@@ -47,7 +47,7 @@ pub(crate) fn tell(world: &mut World, by: u128, line: &str) -> Value {
 }
 
 pub(crate) fn publish(world: &mut World, by: u128, post: &Value) -> String {
-    ask(world, by, "POST /v1/me/feed", post)["post"].as_str().expect("an id").to_owned()
+    ask(world, by, "POST /v2/posts", post)["post"].as_str().expect("an id").to_owned()
 }
 
 fn comment(world: &mut World, by: u128, post: &str, body: &str) -> String {
@@ -56,12 +56,12 @@ fn comment(world: &mut World, by: u128, post: &str, body: &str) -> String {
 }
 
 fn edit(world: &mut World, by: u128, post: &str, body: &str) {
-    ask(world, by, &format!("PUT /v1/me/posts/{post}"), &json!({ "body": body }));
+    ask(world, by, &format!("PATCH /v2/posts/{post}"), &json!({ "body": body }));
 }
 
 /// The list as `category: excerpt`. All of it is unread, and counted.
 pub(crate) fn listed(world: &mut World) -> Vec<String> {
-    let page = tell(world, READER, "GET /v1/me/notifications");
+    let page = tell(world, READER, "GET /v2/me/notifications");
     let items = page["items"].as_array().expect("a list");
     assert_eq!(page["unread"], items.len(), "{page}");
     let text = |it: &Value| it.as_str().expect("a text").to_owned();
@@ -132,11 +132,11 @@ fn comments_follow_edits_and_deletions_in_the_list_and_in_jobs() {
         edit(&mut world, 3, &second, "edited");
         assert_eq!(listed(&mut world), ["comment: edited"]);
         assert_eq!(sent(&mut world, &job).as_deref(), Some("edited"));
-        tell(&mut world, 3, &format!("DELETE /v1/me/posts/{second}"));
+        tell(&mut world, 3, &format!("DELETE /v2/posts/{second}"));
         assert_eq!(listed(&mut world), ["comment: "]);
         assert_eq!(stored(&world)[0].actors, [user(2)]);
         assert_eq!(sent(&mut world, &job).as_deref(), Some(""));
-        tell(&mut world, READER, &format!("DELETE /v1/me/posts/{post}"));
+        tell(&mut world, READER, &format!("DELETE /v2/posts/{post}"));
         assert_eq!((listed(&mut world), sent(&mut world, &job)), (vec![], None));
     }
 }
@@ -150,9 +150,9 @@ fn a_mention_ends_with_a_take_down_an_edit_a_deletion_or_a_block() {
             world.settle();
         },
         |world, post| edit(world, 2, post, "for nobody"),
-        |world, post| drop(tell(world, 2, &format!("DELETE /v1/me/posts/{post}"))),
-        |world, _| drop(tell(world, 2, &format!("PUT /v1/me/blocks/{}", user(READER)))),
-        |world, _| drop(tell(world, READER, &format!("PUT /v1/me/blocks/{}", user(2)))),
+        |world, post| drop(tell(world, 2, &format!("DELETE /v2/posts/{post}"))),
+        |world, _| drop(tell(world, 2, &format!("PUT /v2/me/blocks/{}", user(READER)))),
+        |world, _| drop(tell(world, READER, &format!("PUT /v2/me/blocks/{}", user(2)))),
     ];
     for end in ends {
         let mut world = world(0, 1..3);
@@ -168,7 +168,7 @@ fn a_mention_ends_with_a_take_down_an_edit_a_deletion_or_a_block() {
 #[test]
 fn a_post_is_read_when_its_notification_is_shown() {
     let mut world = world(0, 1..3);
-    let bell = format!("/v1/me/notifications/authors/{}", user(2));
+    let bell = format!("/v2/me/notifications/authors/{}", user(2));
     tell(&mut world, READER, &format!("PUT {bell}"));
     let post = publish(&mut world, 2, &json!({ "body": "first" }));
     let job = stored(&world).remove(0);
@@ -176,7 +176,7 @@ fn a_post_is_read_when_its_notification_is_shown() {
     tell(&mut world, READER, &format!("DELETE {bell}"));
     edit(&mut world, 2, &post, "edited");
     assert_eq!(listed(&mut world), ["post: edited"]);
-    tell(&mut world, 2, &format!("DELETE /v1/me/posts/{post}"));
+    tell(&mut world, 2, &format!("DELETE /v2/posts/{post}"));
     assert_eq!(listed(&mut world), ["post: "]);
     assert_eq!(sent(&mut world, &job), None);
 }
@@ -199,14 +199,14 @@ fn the_owner_and_the_voters_hear_of_the_end_of_a_poll() {
     let mut world = world(0, 1..4);
     let poll = json!({ "question": "Tea?", "choices": ["Yes", "No"], "lasting_seconds": 300 });
     let poll: PollId =
-        serde_json::from_value(ask(&mut world, 2, "POST /v1/polls", &poll)["poll"].take())
+        serde_json::from_value(ask(&mut world, 2, "POST /v2/polls", &poll)["poll"].take())
             .expect("an id");
     for voter in [1, 2] {
         world.call_as(&caller(voter), &poll, &Vote { choice: 0 }).expect("it is open");
     }
     world.pass(Duration::from_mins(6));
     let ends = [1, 2, 3].map(|by| {
-        let page = tell(&mut world, by, "GET /v1/me/notifications");
+        let page = tell(&mut world, by, "GET /v2/me/notifications");
         (page["unread"].clone(), page["items"][0]["actors"][0]["handle"].clone())
     });
     assert_eq!(
@@ -226,7 +226,7 @@ fn what_is_sent_but_not_listed_follows_too() {
     let job = unlisted(category, &answer);
     edit(&mut world, 2, &answer, "edited");
     assert_eq!((listed(&mut world), sent(&mut world, &job)), (vec![], Some("edited".to_owned())));
-    tell(&mut world, 2, &format!("DELETE /v1/me/posts/{answer}"));
+    tell(&mut world, 2, &format!("DELETE /v2/posts/{answer}"));
     assert_eq!(sent(&mut world, &job), None);
 }
 
@@ -244,9 +244,9 @@ fn what_an_old_inbox_did_not_list_is_still_sent() {
 
     edit(&mut world, 2, &answer, "edited");
     assert_eq!(texts(&mut world), [Some("edited".to_owned()), Some(String::new())]);
-    tell(&mut world, 2, &format!("DELETE /v1/me/posts/{answer}"));
+    tell(&mut world, 2, &format!("DELETE /v2/posts/{answer}"));
     assert_eq!(texts(&mut world), [None, Some(String::new())]);
-    tell(&mut world, READER, &format!("PUT /v1/me/blocks/{}", user(2)));
+    tell(&mut world, READER, &format!("PUT /v2/me/blocks/{}", user(2)));
     assert_eq!(texts(&mut world), [None, None]);
 }
 
@@ -255,7 +255,7 @@ fn a_deleted_comment_of_an_old_notification_has_no_text() {
     let mut world = world(0, 1..3);
     let post = publish(&mut world, READER, &json!({ "body": "Hello" }));
     let answer = comment(&mut world, 2, &post, "first");
-    tell(&mut world, 2, &format!("DELETE /v1/me/posts/{answer}"));
+    tell(&mut world, 2, &format!("DELETE /v2/posts/{answer}"));
     // Older data has notifications that were never withdrawn.
     let [answer, post] = [(2, answer), (READER, post)]
         .map(|(by, post)| PostRef { author: user(by), post: post.parse().expect("an id") });
@@ -284,7 +284,7 @@ fn a_restored_comment_is_listed_again_unless_it_was_removed_from_its_thread() {
     };
     assert_eq!(take_down_and_restore(&mut world), ["comment: first"]);
 
-    let path = format!("/v1/users/{}/posts/{post}/comments/{answer}", user(READER));
+    let path = format!("/v2/users/{}/posts/{post}/comments/{answer}", user(READER));
     tell(&mut world, READER, &format!("DELETE {path}"));
     assert_eq!(listed(&mut world), [""; 0]);
     assert_eq!(take_down_and_restore(&mut world), [""; 0]);
@@ -298,7 +298,7 @@ fn a_text_is_withdrawn_after_its_key_is_forgotten() {
         let notice = Notice { group: "one".to_owned(), ..Notice::new("test", key.to_string()) };
         world.call(&InboxId(user(READER)), &Notify { notice }).expect("it is within the limits");
     }
-    tell(&mut world, 2, &format!("DELETE /v1/me/posts/{post}"));
+    tell(&mut world, 2, &format!("DELETE /v2/posts/{post}"));
     assert_eq!(listed(&mut world), ["test: "]);
 }
 
@@ -364,7 +364,7 @@ fn strangers_do_not_push_others_out_of_the_inbox() {
 fn strangers_have_a_budget_of_their_own() {
     let pushes = |world: &World| {
         let Ok(list) = world.ask(&DispatcherId(user(READER)), &ListDeliveries {});
-        list.deliveries
+        list.items
     };
     let mut world = world(0, 1..1);
     let address = Address::Fcm { token: "token".to_owned() };
@@ -413,36 +413,36 @@ fn a_block_ends_requests_lists_and_bells_in_any_order() {
         let mut world = world(seed, 1..3);
         let sides = [(1, user(2)), (2, user(1))];
         for (by, _) in sides {
-            ask(&mut world, by, "PUT /v1/me/profile", &json!({ "is_locked": true }));
+            ask(&mut world, by, "PATCH /v2/me/profile", &json!({ "is_locked": true }));
         }
         for (by, other) in sides {
-            let list = ask(&mut world, by, "POST /v1/me/lists", &json!({ "name": "All" }));
+            let list = ask(&mut world, by, "POST /v2/me/lists", &json!({ "name": "All" }));
             let list = list["list"].as_str().expect("an id");
-            tell(&mut world, by, &format!("PUT /v1/me/lists/{list}/members/{other}"));
-            tell(&mut world, by, &format!("PUT /v1/me/notifications/authors/{other}"));
-            tell(&mut world, by, &format!("PUT /v1/me/following/{other}"));
+            tell(&mut world, by, &format!("PUT /v2/me/lists/{list}/members/{other}"));
+            tell(&mut world, by, &format!("PUT /v2/me/notifications/authors/{other}"));
+            tell(&mut world, by, &format!("PUT /v2/me/following/{other}"));
         }
         assert_eq!(listed(&mut world), ["follow_request: "]);
 
         // The approval comes before the other side knows of the block.
-        let block = format!("PUT /v1/me/blocks/{}", user(2));
-        let accept = format!("PUT /v1/me/follow-requests/{}", user(1));
+        let block = format!("PUT /v2/me/blocks/{}", user(2));
+        let accept = format!("PUT /v2/me/follow-requests/{}", user(1));
         for (by, line) in [(1, block), (2, accept)] {
             world.request(&caller(by), &line, "{}").expect("nothing has arrived yet");
         }
         world.settle();
 
         for (by, other) in sides {
-            assert_eq!(tell(&mut world, by, "GET /v1/me/following")["users"], json!([]));
-            assert_eq!(tell(&mut world, by, "GET /v1/me/follow-requests")["users"], json!([]));
-            assert_eq!(tell(&mut world, by, "GET /v1/me/lists")["lists"][0]["members"], 0);
-            assert_eq!(tell(&mut world, by, "GET /v1/me/notifications")["items"], json!([]));
-            let bells = tell(&mut world, by, "GET /v1/me/notifications/authors");
-            assert_eq!(bells["authors"], json!([]));
+            assert_eq!(tell(&mut world, by, "GET /v2/me/following")["items"], json!([]));
+            assert_eq!(tell(&mut world, by, "GET /v2/me/follow-requests")["items"], json!([]));
+            assert_eq!(tell(&mut world, by, "GET /v2/me/lists")["items"][0]["members"], 0);
+            assert_eq!(tell(&mut world, by, "GET /v2/me/notifications")["items"], json!([]));
+            let bells = tell(&mut world, by, "GET /v2/me/notifications/authors");
+            assert_eq!(bells["items"], json!([]));
             let reads = ["followers", "following", "counts"];
-            let reads = reads.map(|it| format!("GET /v1/users/{other}/{it}"));
+            let reads = reads.map(|it| format!("GET /v2/users/{other}/{it}"));
             let ties = ["following", "notifications/authors"];
-            for line in reads.into_iter().chain(ties.map(|it| format!("PUT /v1/me/{it}/{other}"))) {
+            for line in reads.into_iter().chain(ties.map(|it| format!("PUT /v2/me/{it}/{other}"))) {
                 let answered = try_ask(&mut world, by, &line, &json!({}));
                 assert_eq!(answered, Err((403, "user_blocked")), "{line}");
             }

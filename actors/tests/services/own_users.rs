@@ -48,7 +48,7 @@ fn a_log_in_completes_an_interrupted_registration_of_release_4() {
         let is_done = interrupt(&mut world, "Register", &fields, steps);
         world.pass(Duration::from_hours(1));
         let fields = json!({ "cookie": visit(&mut world) }).to_string();
-        let entered = world.request(&Caller::Anyone, "POST /v1/identity-sessions", &fields);
+        let entered = world.request(&Caller::Anyone, "POST /v2/identity-sessions", &fields);
         let expected = holder(&world).ok_or((404, "identity_unlinked"));
         assert_eq!(entered.map(|it| it["user"].clone()), expected, "after {steps} steps");
         is_done
@@ -63,7 +63,7 @@ fn a_second_request_for_an_external_id_finds_the_account_of_the_first() {
         let fields = json!({ "external_id": "7", "handle": "ann" });
         let is_done = interrupt(&mut world, "PutExternalUser", &fields, steps);
         let second =
-            world.request(&Caller::Operator, "PUT /v1/operator/users/7", r#"{"handle":"ann"}"#);
+            world.request(&Caller::Operator, "PUT /v2/operator/users/7", r#"{"handle":"ann"}"#);
         assert_eq!(Some(second.unwrap()["user"].clone()), holder(&world), "after {steps} steps");
         is_done
     });
@@ -75,11 +75,11 @@ fn a_refresh_extends_the_session_and_the_old_token_lasts_a_minute() {
     let mut world = World::new(0);
     let token = |it: Value| it["token"].as_str().unwrap().parse::<Token>().unwrap();
     let account = r#"{"handle":"ann","password":"long enough"}"#;
-    let old = token(world.request(&Caller::Anyone, "POST /v1/accounts", account).unwrap());
+    let old = token(world.request(&Caller::Anyone, "POST /v2/accounts", account).unwrap());
     world.pass(Duration::from_hours(29 * 24));
     let (caller, fields) = (Caller::Account(old.user.0), json!({ "session": old.session }));
     let new =
-        token(world.request(&caller, "POST /v1/me/session/refresh", &fields.to_string()).unwrap());
+        token(world.request(&caller, "POST /v2/me/session/refresh", &fields.to_string()).unwrap());
     for (seconds, expected) in [
         (59, [true, true]),
         (2, [false, true]),

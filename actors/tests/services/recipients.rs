@@ -31,7 +31,7 @@ fn with_ann(finalized: Release) -> World {
     let mut world = World::new(1);
     world.finalized = finalized;
     let body = json!({ "handle": "ann", "password": "long enough" }).to_string();
-    world.request_again(ANN.0, &Caller::Anyone, "POST /v1/accounts", &body).expect("it is free");
+    world.request_again(ANN.0, &Caller::Anyone, "POST /v2/accounts", &body).expect("it is free");
     world.pass(MINUTE);
     world
 }
@@ -50,7 +50,7 @@ fn log_in(world: &mut World, label: &str) -> SessionId {
 fn devices(world: &mut World) -> Vec<String> {
     world.pass(MINUTE);
     let Ok(list) = world.ask(&DispatcherId(ANN), &ListTargets {});
-    let mut labels: Vec<_> = list.targets.into_iter().map(|it| it.label).collect();
+    let mut labels: Vec<_> = list.items.into_iter().map(|it| it.label).collect();
     labels.sort();
     labels
 }
@@ -96,7 +96,7 @@ fn a_waiting_delivery_is_not_sent_after_the_log_out() {
 #[test]
 fn every_account_is_in_the_topic_all_until_it_leaves() {
     let broadcast = |world: &mut World, text: &str| {
-        let line = "POST /v1/operator/notifications/topics/all/broadcasts";
+        let line = "POST /v2/operator/notifications/topics/all/broadcasts";
         world.request(&Caller::Operator, line, &json!({ "text": text }).to_string()).unwrap();
         world.pass(MINUTE);
     };
@@ -105,7 +105,7 @@ fn every_account_is_in_the_topic_all_until_it_leaves() {
         world.settle();
     };
     let topics =
-        |world: &mut World| tell(world, 1, "GET /v1/me/notifications/topics")["topics"].take();
+        |world: &mut World| tell(world, 1, "GET /v2/me/notifications/topics")["items"].take();
     for opened_under in [Release(4), Release::NEWEST] {
         let mut world = with_ann(opened_under);
         world.finalized = Release::NEWEST;
@@ -115,12 +115,12 @@ fn every_account_is_in_the_topic_all_until_it_leaves() {
         broadcast(&mut world, "one");
         assert_eq!(topics(&mut world), json!(["all"]));
 
-        tell(&mut world, 1, "DELETE /v1/me/notifications/topics/all");
+        tell(&mut world, 1, "DELETE /v2/me/notifications/topics/all");
         backfill(&mut world);
         broadcast(&mut world, "two");
         assert_eq!(topics(&mut world), json!([]));
 
-        tell(&mut world, 1, "PUT /v1/me/notifications/topics/all");
+        tell(&mut world, 1, "PUT /v2/me/notifications/topics/all");
         broadcast(&mut world, "three");
         assert_eq!(listed(&mut world), ["announcement: three", "announcement: one"]);
     }
@@ -137,18 +137,19 @@ fn the_limit_for_strangers_is_a_setting() {
         world.settle();
     }
     let Ok(list) = world.ask(&DispatcherId(ANN), &ListDeliveries {});
-    assert_eq!(list.deliveries.len(), 25);
+    assert_eq!(list.items.len(), 25);
 }
 
 #[test]
 fn a_large_group_does_not_count_a_suspended_account() {
-    let (mut world, fans) = (world(0, 1..1), ACTORS_MAX as u128 + 3);
+    let fans = ACTORS_MAX as u128 + 3;
+    let mut world = world(0, 1..2 + fans);
     let post = publish(&mut world, 1, &json!({ "body": "Hello" }));
     for fan in 2..2 + fans {
         follow(&mut world, fan, 1);
-        tell(&mut world, fan, &format!("PUT /v1/users/{ANN}/posts/{post}/reactions/like"));
+        tell(&mut world, fan, &format!("PUT /v2/users/{ANN}/posts/{post}/reactions/like"));
         let comment = json!({ "body": "Hi", "reply_to": { "author": ANN, "post": post } });
-        ask(&mut world, fan, "POST /v1/me/feed", &comment);
+        ask(&mut world, fan, "POST /v2/posts", &comment);
     }
     for (is_suspended, count) in [(true, fans - 1), (false, fans)] {
         let Ok(()) = world.call(&AuthorId(user(2)), &SetSuspended { is_suspended });

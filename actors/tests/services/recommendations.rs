@@ -29,7 +29,7 @@ fn request(world: &mut World, caller: u128, line: &str, fields: &Value) -> Answe
 }
 
 fn put(world: &mut World, caller: u128, path: &str) {
-    request(world, caller, &format!("PUT /v1/{path}"), &json!({})).expect(path);
+    request(world, caller, &format!("PUT /v2/{path}"), &json!({})).expect(path);
 }
 
 fn publish_as(
@@ -79,7 +79,7 @@ fn report(world: &mut World, viewer: u128, posts: &[Post], more: &Value) -> Answ
         view
     };
     let views: Vec<_> = posts.iter().map(view).collect();
-    request(world, viewer, "POST /v1/me/views", &json!({ "views": views }))
+    request(world, viewer, "POST /v2/me/views", &json!({ "views": views }))
 }
 
 fn see(world: &mut World, viewer: u128, posts: &[Post]) {
@@ -97,7 +97,7 @@ fn suspend(world: &mut World, number: u128) {
 
 /// Text or handle of each recommendation, with its reason and the number of the user in that.
 fn recommended(world: &mut World, reader: u128, fields: &Value) -> Vec<String> {
-    let page = request(world, reader, "GET /v1/me/recommendations", fields).expect("it is valid");
+    let page = request(world, reader, "GET /v2/me/recommendations", fields).expect("it is valid");
     let line = |it: &Value| {
         let name = it["post"]["body"].as_str().or(it["person"]["handle"].as_str());
         let via = it["reason"]["user"].as_str().map(|it| it.parse::<Id>().expect("an id").0);
@@ -133,12 +133,12 @@ fn people_come_from_the_graph_unless_they_are_hidden() {
     suspend(world, 6);
     assert_eq!(people(world, 1), ["user_5 followed_by 2", "user_7 followed_by 2"]);
 
-    request(world, 7, "PUT /v1/me/profile", &json!({ "is_locked": true })).unwrap();
+    request(world, 7, "PATCH /v2/me/profile", &json!({ "is_locked": true })).unwrap();
     put(world, 1, &format!("me/following/{}", user(7)));
     let dismissed = format!("me/recommendations/dismissed/{}", user(5));
     put(world, 1, &dismissed);
     assert_eq!(people(world, 1), [""; 0]);
-    request(world, 1, &format!("DELETE /v1/{dismissed}"), &json!({})).unwrap();
+    request(world, 1, &format!("DELETE /v2/{dismissed}"), &json!({})).unwrap();
     assert_eq!(people(world, 1), ["user_5 followed_by 2"]);
     suspend(world, 2);
     assert_eq!(people(world, 1), [""; 0]);
@@ -337,7 +337,7 @@ fn wrong_reports_change_nothing() {
     }
     assert_eq!(posts(world, 3), ["tea new"]);
     let people = json!({ "kind": "people", "after": post.1 });
-    let refused = request(world, 1, "GET /v1/me/recommendations", &people);
+    let refused = request(world, 1, "GET /v2/me/recommendations", &people);
     assert_eq!(refused, Err((422, "recommendation_after")));
 }
 
@@ -376,11 +376,11 @@ fn the_history_is_exported_and_deleted_with_the_account() {
             expected
         );
     }
-    let export = request(world, 1, "GET /v1/me/export", &json!({ "cursor": "views" })).unwrap();
+    let export = request(world, 1, "GET /v2/me/export", &json!({ "cursor": "views" })).unwrap();
     assert_eq!(export["items"][0]["seen"][0]["post"], json!(post.1));
     assert_eq!(export["items"][0]["dismissed"].as_array().unwrap().len(), DISMISSED_MAX as usize);
 
-    request(world, 1, "POST /v1/me/deletion", &json!({ "password": "correct horse" })).unwrap();
+    request(world, 1, "POST /v2/me/deletion", &json!({ "password": "correct horse" })).unwrap();
     world.pass(Duration::from_mins(1));
     assert_eq!(world.ask(&viewer, &ReadViewer {}).unwrap().history, ViewHistory::default());
 }
@@ -428,11 +428,11 @@ fn new_posts_fill_the_list_without_a_public_feed() {
 fn users_who_turned_the_reader_away_are_not_recommended() {
     let world = &mut world(0, 1..5);
     let end = |world: &mut World, caller, list: &str, other| {
-        request(world, caller, &format!("DELETE /v1/me/{list}/{}", user(other)), &json!({}))
+        request(world, caller, &format!("DELETE /v2/me/{list}/{}", user(other)), &json!({}))
             .unwrap();
     };
     let lock = |world: &mut World, is_locked: bool| {
-        request(world, 3, "PUT /v1/me/profile", &json!({ "is_locked": is_locked })).unwrap();
+        request(world, 3, "PATCH /v2/me/profile", &json!({ "is_locked": is_locked })).unwrap();
     };
     for (author, body) in [(2, "removes"), (3, "rejects"), (4, "unfollowed")] {
         publish(world, author, body);
@@ -466,11 +466,11 @@ fn a_user_opts_out_of_being_recommended() {
     follow(world, 2, 3);
     let post = publish(world, 3, "tea");
     see(world, 2, &[post]);
-    let route = "PUT /v1/me/discoverability";
+    let route = "PUT /v2/me/discoverability";
     for (is_discoverable, count) in [(false, 0), (true, 1)] {
         let choice = json!({ "is_discoverable": is_discoverable });
         request(world, 3, route, &choice).unwrap();
-        assert_eq!(request(world, 3, "GET /v1/me/discoverability", &json!({})), Ok(choice));
+        assert_eq!(request(world, 3, "GET /v2/me/discoverability", &json!({})), Ok(choice));
         assert_eq!([people(world, 1).len(), posts(world, 1).len()], [count; 2]);
     }
 }

@@ -74,8 +74,8 @@ fn a_step_that_has_to_succeed_is_repeated_and_operators_see_it() {
     assert_eq!((waiting.state, waiting.is_stuck), (SagaState::Decided, false));
     world.pass(Duration::from_mins(1));
 
-    let listed = world.request(&Caller::Operator, "GET /v1/operator/sagas", "{}").expect("a page");
-    let (sagas, next) = (&listed["sagas"], &listed["next"]);
+    let listed = world.request(&Caller::Operator, "GET /v2/operator/sagas", "{}").expect("a page");
+    let (sagas, next) = (&listed["items"], &listed["next"]);
     assert_eq!((sagas.as_array().map(Vec::len), next.is_null()), (Some(1), true), "{listed}");
     assert_eq!(sagas[0]["is_stuck"], true, "{listed}");
     assert_eq!(sagas[0]["step"], "accounts.handle two: Confirm", "{listed}");
@@ -92,12 +92,12 @@ fn an_ended_saga_names_the_step_that_was_refused() {
     world.call(&handle("two"), &Confirm { account: UserId(Id(9)) }).expect("free");
     begin(&mut world, 1, claims(&["one", "two"], 1));
     world.settle();
-    let line = format!("GET /v1/operator/sagas/{}", Id(1));
+    let line = format!("GET /v2/operator/sagas/{}", Id(1));
     let found = world.request(&Caller::Operator, &line, "{}").expect("it is kept");
     assert_eq!(found["state"], "compensated");
     assert_eq!(found["step"], "accounts.handle two: Confirm");
     assert_eq!((owner(&world, "one"), owner(&world, "two")), (None, Some(9)));
-    let line = format!("GET /v1/operator/sagas/{}", Id(2));
+    let line = format!("GET /v2/operator/sagas/{}", Id(2));
     let unknown = world.request(&Caller::Operator, &line, "{}");
     assert_eq!(unknown, Err((404, "saga_unknown")));
 }

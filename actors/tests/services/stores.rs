@@ -29,10 +29,10 @@ fn batch(words: &[&str]) -> Batch {
 #[test]
 fn a_decision_lasts_as_long_as_an_idempotency_key() {
     let (mut world, operator, id) = (World::new(0), Caller::Operator, Id(7));
-    world.request(&operator, "POST /v1/stores", r#"{"store":"a","layout":"sharded"}"#).unwrap();
+    world.request(&operator, "POST /v2/stores", r#"{"store":"a","layout":"sharded"}"#).unwrap();
     let writes: Vec<Value> = ["a", "b"].map(|key| json!({ "key": key, "value": "v" })).into();
     let (line, fields) =
-        ("POST /v1/stores/a/transactions", json!({ "writes": writes }).to_string());
+        ("POST /v2/stores/a/transactions", json!({ "writes": writes }).to_string());
     let first = world.request_again(id, &operator, line, &fields).unwrap();
     // It has no wake-up of its own.
     let next = (8..10_000).map(Id).find(|it| coordinator_of(*it) == coordinator_of(id)).unwrap();

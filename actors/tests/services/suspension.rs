@@ -32,7 +32,7 @@ fn get(world: &mut World, path: &str) -> Value {
 }
 
 fn path(author: u128, post: &str) -> String {
-    format!("/v1/users/{}/posts/{post}", user(author))
+    format!("/v2/users/{}/posts/{post}", user(author))
 }
 
 fn answer(world: &mut World, by: u128, author: u128, post: &str) -> String {
@@ -48,7 +48,7 @@ fn flood(world: &mut World, by: u128, body: &str) {
 
 /// The followers of user 1, and the users whom it follows.
 fn follows(world: &mut World) -> Value {
-    let counts = get(world, &format!("/v1/users/{}/counts", user(1)));
+    let counts = get(world, &format!("/v2/users/{}/counts", user(1)));
     json!([counts["followers"], counts["following"]])
 }
 
@@ -57,11 +57,11 @@ fn counts_leave_out_a_suspended_account() {
     let world = &mut world(0, 1..4);
     let post = publish(world, 1, &json!({ "body": "Hello" }));
     let poll = json!({ "question": "Tea?", "choices": ["Yes", "No"], "lasting_seconds": 3_000 });
-    let poll = ask(world, 1, "POST /v1/polls", &poll);
-    let poll = format!("/v1/polls/{}", poll["poll"].as_str().unwrap());
+    let poll = ask(world, 1, "POST /v2/polls", &poll);
+    let poll = format!("/v2/polls/{}", poll["poll"].as_str().unwrap());
     let reactions = path(1, &post) + "/reactions";
-    let list = ask(world, 1, "POST /v1/me/lists", &json!({ "name": "All" }));
-    let members = format!("/v1/me/lists/{}/members", list["list"].as_str().unwrap());
+    let list = ask(world, 1, "POST /v2/me/lists", &json!({ "name": "All" }));
+    let members = format!("/v2/me/lists/{}/members", list["list"].as_str().unwrap());
     for other in [2, 3] {
         tell(world, 1, &format!("PUT {members}/{}", user(other)));
         follow(world, 1, other);
@@ -77,9 +77,9 @@ fn counts_leave_out_a_suspended_account() {
         let below = get(world, &reactions);
         assert_eq!(json!([below["likes"], below["comments"]]), json!([count, count]));
         assert_eq!(follows(world), json!([count, count]));
-        assert_eq!(get(world, "/v1/me/lists")["lists"][0]["members"], count);
+        assert_eq!(get(world, "/v2/me/lists")["items"][0]["members"], count);
         assert_eq!(get(world, &poll)["choices"][0]["votes"], count);
-        assert_eq!(get(world, "/v1/trends/posts")["items"][0].is_null(), count == 1);
+        assert_eq!(get(world, "/v2/trends/posts")["items"][0].is_null(), count == 1);
     }
 
     unfollow(world, 1, 2);
@@ -103,7 +103,7 @@ fn an_export_has_posts_that_a_suspension_or_a_take_down_hides() {
         let (mut items, mut cursor) = (Vec::new(), json!("posts"));
         while !cursor.is_null() {
             let input = json!({ "cursor": cursor, "limit": limit });
-            let mut page = ask(world, 2, "GET /v1/me/export", &input);
+            let mut page = ask(world, 2, "GET /v2/me/export", &input);
             items.append(page["items"].as_array_mut().unwrap());
             cursor = page["next"].take();
         }
@@ -128,8 +128,8 @@ fn an_export_has_posts_that_a_suspension_or_a_take_down_hides() {
 fn an_export_has_votes_and_own_messages_that_are_taken_down() {
     let world = &mut world(0, 1..3);
     let new = json!({ "question": "Tea?", "choices": ["Yes", "No"], "lasting_seconds": 3_000 });
-    let poll = ask(world, 1, "POST /v1/polls", &new)["poll"].as_str().unwrap().to_owned();
-    ask(world, 2, &format!("POST /v1/polls/{poll}/votes"), &json!({ "choice": 1 }));
+    let poll = ask(world, 1, "POST /v2/polls", &new)["poll"].as_str().unwrap().to_owned();
+    ask(world, 2, &format!("POST /v2/polls/{poll}/votes"), &json!({ "choice": 1 }));
     let chat = ConversationId::direct(user(1), user(2));
     world.call_as(&Caller::Account(user(1).0), &chat, &StartDirect { user: user(2) }).unwrap();
     for by in [1_u64, 2] {
@@ -140,7 +140,7 @@ fn an_export_has_votes_and_own_messages_that_are_taken_down() {
     }
     set(world, 2, Suspended);
 
-    let page = ask(world, 2, "GET /v1/me/export", &json!({}));
+    let page = ask(world, 2, "GET /v2/me/export", &json!({}));
     let items = page["items"].as_array().unwrap();
     let bodies: Vec<_> = items.iter().filter_map(|it| it["message"]["body"].as_str()).collect();
     assert_eq!(bodies, ["By 2"]);
@@ -186,7 +186,7 @@ fn notifications_of_a_suspended_account_come_back_as_they_were() {
     let mut cursor = Value::Null;
     for text in ["@user_1 new", "@user_1 old"] {
         let page =
-            ask(world, 1, "GET /v1/me/notifications", &json!({ "limit": 1, "cursor": cursor }));
+            ask(world, 1, "GET /v2/me/notifications", &json!({ "limit": 1, "cursor": cursor }));
         assert_eq!(page["items"][0]["excerpt"], text);
         cursor = page["next"].clone();
     }
@@ -203,7 +203,7 @@ fn notifications_of_a_suspended_account_come_back_as_they_were() {
         world.settle();
         set(world, follower, if follower == 3 { Active } else { Suspended });
     }
-    let group = &get(world, "/v1/me/notifications")["items"][0];
+    let group = &get(world, "/v2/me/notifications")["items"][0];
     assert_eq!(
         group["actors"],
         json!([{ "user": user(3), "handle": "user_3", "display_name": null }])
@@ -214,7 +214,7 @@ fn notifications_of_a_suspended_account_come_back_as_they_were() {
     }
     for (standing, others) in [(Suspended, 1), (Active, 2)] {
         set(world, 3, standing);
-        assert_eq!(get(world, "/v1/me/notifications")["items"][0]["others"], others);
+        assert_eq!(get(world, "/v2/me/notifications")["items"][0]["others"], others);
     }
 }
 
@@ -225,7 +225,7 @@ fn a_trend_follows_its_posts_the_bar_and_the_blocklist() {
     publish(world, 3, &json!({ "body": "#tea" }));
     flood(world, 2, "#tea");
     world.pass(Duration::from_mins(2));
-    let trend = |world: &mut World| get(world, "/v1/trends/tags")["tags"].take();
+    let trend = |world: &mut World| get(world, "/v2/trends/tags")["items"].take();
     let tea = |posts: u32, score: u32| json!([{ "tag": "tea", "posts": posts, "score": score }]);
 
     // The sweep that a change of mind overtakes ends.
@@ -242,7 +242,7 @@ fn a_trend_follows_its_posts_the_bar_and_the_blocklist() {
     for (is_barred, expected) in [(true, json!([])), (false, tea(2, 200))] {
         let Ok(()) = world.call(&"tea".parse::<TagName>().unwrap(), &BarTag { is_barred });
         assert_eq!(trend(world), expected);
-        assert_eq!(get(world, "/v1/tags/tea/posts")["items"][0].is_null(), is_barred);
+        assert_eq!(get(world, "/v2/tags/tea/posts")["items"][0].is_null(), is_barred);
     }
     world.call(&BlocklistId::ONLY, &BlockSuggestion { text: "Tea".to_owned() }).unwrap();
     assert_eq!(trend(world), json!([]));
@@ -255,7 +255,7 @@ fn a_trend_follows_its_posts_the_bar_and_the_blocklist() {
 #[test]
 fn a_restored_post_is_listed_again_for_those_who_hear_of_its_author() {
     let world = &mut world(0, 1..3);
-    tell(world, 1, &format!("PUT /v1/me/notifications/authors/{}", user(2)));
+    tell(world, 1, &format!("PUT /v2/me/notifications/authors/{}", user(2)));
     let post = publish(world, 2, &json!({ "body": "news" })).parse().unwrap();
     world.call(&AuthorId(user(2)), &TakeDownPost { post }).unwrap();
     world.call(&AuthorId(user(2)), &RestorePost { post }).unwrap();
@@ -299,12 +299,14 @@ fn a_restored_post_keeps_its_pin_unless_another_has_taken_the_place() {
     let world = &mut world(0, 1..2);
     let pin = |world: &mut World| {
         let post = publish(world, 1, &json!({ "body": "Hello" }));
-        tell(world, 1, &format!("PUT /v1/me/pins/{post}"));
+        tell(world, 1, &format!("PUT /v2/me/pins/{post}"));
         post
     };
     let (first, author) = (pin(world), AuthorId(user(1)));
     let is_pinned = |world: &mut World| {
-        get(world, &format!("/v1/users/{}/pins", user(1))).to_string().contains(&first)
+        world.settle();
+        let pinned = json!({ "author": user(1), "filter": "pinned" });
+        ask(world, 1, "GET /v2/posts", &pinned)["items"].to_string().contains(&first)
     };
     let post = first.parse().unwrap();
     for (new_pins, expected) in [(4, true), (1, false)] {

@@ -35,7 +35,7 @@ impl ProblemClass {
 )]
 #[doc(alias("error"))]
 pub trait Refusal: Data + Form {
-    /// Every problem that [`Refusal::problem`] can yield.
+    /// Every problem that [`Refusal::problem`] can yield, except those of retired cases.
     const PROBLEMS: &'static [ProblemClass];
 
     /// The error response for the caller.
@@ -55,22 +55,29 @@ impl Refusal for Never {
 /// The sentence is its documentation as well. What it says in braces is a field of the refusal, or a
 /// constant. The fields are documented by their names: these have a unit.
 ///
+/// Mark a case `#[retired]` if no handler produces it but stored replies may hold it. It still decodes and has its problem,
+/// but the description of the API leaves it out.
+///
 /// ```
 /// # use entity::{refusals, Refusal};
 /// refusals! {
 ///     /// Why a door stays shut.
 ///     pub OpenError {
 ///         Teeth { teeth: u32 } => 422 "door_key_teeth" "The key has {teeth} teeth; use one with 5.",
+///         #[retired]
+///         Rusty => 409 "door_rusty" "The lock was stuck; try again.",
 ///         Night => 409 "door_night" "It is night; come back tomorrow.",
 ///     }
 /// }
 /// assert_eq!(OpenError::Teeth { teeth: 3 }.problem().detail, "The key has 3 teeth; use one with 5.");
+/// assert_eq!(OpenError::PROBLEMS.len(), 2);
 /// ```
 #[macro_export]
 macro_rules! refusals {
     (@with $data:ident $(
         $(#[$meta:meta])*
         $vis:vis $name:ident { $(
+            $(#[$retired:ident])?
             $variant:ident $({ $($(#[$of_field:meta])* $field:ident: $type:ty),+ $(,)? })?
                 => $status:literal $code:literal $detail:literal
         ),+ $(,)? }
@@ -87,10 +94,13 @@ macro_rules! refusals {
         )+ }
 
         impl $crate::Refusal for $name {
-            const PROBLEMS: &'static [$crate::ProblemClass] =
-                &[$($crate::ProblemClass { status: $status, code: $code },)+];
+            const PROBLEMS: &'static [$crate::ProblemClass] = &[$(
+                $(#[cfg(false)] #[$retired])?
+                $crate::ProblemClass { status: $status, code: $code },
+            )+];
 
             fn problem(&self) -> $crate::Problem {
+                $($($crate::refusals! { @mark $retired })?)+
                 match self { $(
                     Self::$variant $({ $($field),+ })? =>
                         $crate::ProblemClass { status: $status, code: $code }.because(format!($detail)),
@@ -98,6 +108,8 @@ macro_rules! refusals {
             }
         }
     )+ };
+    (@mark retired) => {};
+    (@mark $other:ident) => { compile_error!("the only attribute of a case is #[retired]"); };
     (@with $($other:tt)*) => {
         compile_error!(
             "write refusals! { pub CartError { Closed => 409 \"cart_closed\" \"It is closed.\", Full { max: u32 } => 409 \"cart_full\" \"At most {max} fit.\" } }"

@@ -11,7 +11,7 @@ use crate::accounts::api::{
 ///
 /// The gateway fills in their field `session`, which no schema has, so clients cannot send it.
 pub const SESSION_PATHS: [&str; 4] =
-    ["/v1/me/session", "/v1/me/session/refresh", "/v1/me/sessions", "/v1/me/notifications/targets"];
+    ["/v2/me/session", "/v2/me/session/refresh", "/v2/me/sessions", "/v2/me/notifications/targets"];
 
 /// Ends the session of the request.
 #[data]
@@ -38,7 +38,7 @@ pub(super) struct ListOwnSessions {
 #[data]
 pub(super) struct OwnSessions {
     /// In the order in which they expire, at most 32.
-    sessions: Vec<OwnSession>,
+    items: Vec<OwnSession>,
 }
 
 /// A session, as its owner sees it.
@@ -109,6 +109,6 @@ impl Operation for ListOwnSessions {
             let is_current = Some(session) == self.session || Some(created_at) == began;
             OwnSession { session, label, created_at, expires_at, is_current }
         };
-        Ok(OwnSessions { sessions: all.into_iter().map(mark).collect() })
+        Ok(OwnSessions { items: all.into_iter().map(mark).collect() })
     }
 }

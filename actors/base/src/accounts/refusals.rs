@@ -32,15 +32,15 @@ refusals! {
     pub OwnSessionError {
         Missing => 409 "session_missing" "These credentials belong to no session; a JWT is renewed and revoked by its issuer.",
         NotRefreshable => 409 "session_not_refreshable" "This token is short-lived or was replaced already; get a new one where it came from.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 
     /// Why a request about a user of an application is refused.
     pub ExternalUserError {
-        HandleDiffers => 409 "external_handle_differs" "The user exists with another handle; leave out `handle`, or change it with PUT /v1/me/handle.",
+        HandleDiffers => 409 "external_handle_differs" "The user exists with another handle; leave out `handle`, or change it with PUT /v2/me/handle.",
         Ttl { seconds_max: u64 } => 422 "token_ttl" "A token lasts 1 to {seconds_max} seconds; change `ttl_seconds`.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 
@@ -68,7 +68,7 @@ refusals! {
         LineBreak => 422 "profile_line_break" "A name, label or address has a line break; write it on one line.",
         ControlCharacter => 422 "profile_control_character" "A text has a control character that is not shown; leave it out.",
         Avatar => 409 "profile_avatar" "The file is no picture that can be shown, or it is still being processed; look at its state.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
         Outdated => 412 "version_outdated" "It has changed since you read it; read it again.",
     }
@@ -107,7 +107,7 @@ refusals! {
         NotActive => 409 "account_not_active" "The account is not active; register it first.",
         On => 409 "second_factor_on" "The account has a second factor already; turn it off first.",
         Off => 409 "second_factor_off" "The account has no second factor; set one up first.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 

@@ -53,7 +53,7 @@ pub struct ListReservedHandles {
 #[data]
 pub struct ReservedHandlesPage {
     /// At most as many as wanted.
-    pub handles: Vec<HandleName>,
+    pub items: Vec<HandleName>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<HandleName>,
 }
@@ -111,6 +111,6 @@ impl Answer<ListReservedHandles> for ReservedList {
         let rows = cx.scan::<Reserved>(&from, asked.limit.items() + 1);
         let rows = rows.into_iter().map(|(_, handle)| (handle, ())).collect();
         let (rows, next) = page(rows, asked.limit.items());
-        Ok(ReservedHandlesPage { handles: rows.into_iter().map(|it| it.0).collect(), next })
+        Ok(ReservedHandlesPage { items: rows.into_iter().map(|it| it.0).collect(), next })
     }
 }

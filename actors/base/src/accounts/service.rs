@@ -36,9 +36,9 @@ use crate::accounts::{Account, Holder, searchable};
 pub fn service() -> Service {
     let handles = Permission::of("moderation").read_only();
     // Over a socket, its name is the one that it was released under.
-    let mut profile = Route::query::<ReadProfile>("/v1/users/{user}", Of::Path("user")).anyone();
+    let mut profile = Route::query::<ReadProfile>("/v2/users/{user}", Of::Path("user")).anyone();
     profile.name = "Profile";
-    let (reserved, list) = ("/v1/operator/reserved-handles/{handle}", Of::Only("0"));
+    let (reserved, list) = ("/v2/operator/reserved-handles/{handle}", Of::Only("0"));
     let [current, refresh, sessions, _] = SESSION_PATHS;
     with_external_users(with_second_factor(Service::new("accounts")))
         .entity::<Account>()
@@ -55,35 +55,35 @@ pub fn service() -> Service {
         .publishes::<StandingChanged>()
         .publishes::<AccountCustomChanged>()
         .publishes::<AccountNameChanged>()
-        .route(Route::operation::<Register>(Method::Post, "/v1/accounts").anyone().creates())
-        .route(Route::operation::<LogIn>(Method::Post, "/v1/sessions").anyone().creates())
-        .route(Route::operation::<ResetPassword>(Method::Post, "/v1/password-resets").anyone())
-        .route(Route::operation::<Me>(Method::Get, "/v1/me"))
-        .route(Route::query::<ReadProfile>("/v1/me/profile", Of::Caller))
-        .route(Route::operation::<PutHandle>(Method::Put, "/v1/me/handle"))
-        .route(Route::operation::<PutPassword>(Method::Put, "/v1/me/password"))
-        .route(Route::operation::<DeleteAccount>(Method::Post, "/v1/me/deletion"))
+        .route(Route::operation::<Register>(Method::Post, "/v2/accounts").anyone().creates())
+        .route(Route::operation::<LogIn>(Method::Post, "/v2/sessions").anyone().creates())
+        .route(Route::operation::<ResetPassword>(Method::Post, "/v2/password-resets").anyone())
+        .route(Route::operation::<Me>(Method::Get, "/v2/me"))
+        .route(Route::query::<ReadProfile>("/v2/me/profile", Of::Caller))
+        .route(Route::operation::<PutHandle>(Method::Put, "/v2/me/handle"))
+        .route(Route::operation::<PutPassword>(Method::Put, "/v2/me/password"))
+        .route(Route::operation::<DeleteAccount>(Method::Post, "/v2/me/deletion"))
         .route(Route::operation::<LogOut>(Method::Delete, current))
         .route(Route::operation::<RefreshSession>(Method::Post, refresh))
         .route(Route::operation::<ListOwnSessions>(Method::Get, sessions).named("ListSessions"))
         .route(Route::command::<EndSession>(
             Method::Delete,
-            "/v1/me/sessions/{session}",
+            "/v2/me/sessions/{session}",
             Of::Caller,
         ))
         .route(profile)
-        .route(Route::operation::<Users>(Method::Get, "/v1/users"))
-        .route(Route::query::<FindOwner>("/v1/handles/{handle}", Of::Path("handle")).anyone())
+        .route(Route::operation::<Users>(Method::Get, "/v2/users"))
+        .route(Route::query::<FindOwner>("/v2/handles/{handle}", Of::Path("handle")).anyone())
         .route(
             Route::operation::<MakeResetCode>(
                 Method::Post,
-                "/v1/operator/accounts/{handle}/reset-code",
+                "/v2/operator/accounts/{handle}/reset-code",
             )
             .scope(Permission::of("accounts"))
             .creates(),
         )
         .route(
-            Route::query::<ListReservedHandles>("/v1/operator/reserved-handles", list)
+            Route::query::<ListReservedHandles>("/v2/operator/reserved-handles", list)
                 .scope(handles),
         )
         .route(Route::command::<AddReservedHandle>(Method::Put, reserved, list).scope(handles))
@@ -95,8 +95,8 @@ pub fn service() -> Service {
 #[inline]
 fn with_external_users(service: Service) -> Service {
     let (one, tokens) =
-        ("/v1/operator/users/{external_id}", "/v1/operator/users/{external_id}/tokens");
-    let (rare, by_user) = (Permission::of(USERS_SCOPE), "/v1/operator/external-ids/{user}");
+        ("/v2/operator/users/{external_id}", "/v2/operator/users/{external_id}/tokens");
+    let (rare, by_user) = (Permission::of(USERS_SCOPE), "/v2/operator/external-ids/{user}");
     let (frequent, access) = (rare.sampled(), rare.auditing_access());
     service
         .route(Route::operation::<PutExternalUser>(Method::Put, one).scope(frequent))
@@ -109,9 +109,9 @@ fn with_external_users(service: Service) -> Service {
 
 #[inline]
 fn with_second_factor(service: Service) -> Service {
-    let (own, of_user) = ("/v1/me/second-factor", "/v1/operator/accounts/{handle}/second-factor");
-    let confirmation = "/v1/me/second-factor/confirmation";
-    let recovery_codes = "/v1/me/second-factor/recovery-codes";
+    let (own, of_user) = ("/v2/me/second-factor", "/v2/operator/accounts/{handle}/second-factor");
+    let confirmation = "/v2/me/second-factor/confirmation";
+    let recovery_codes = "/v2/me/second-factor/recovery-codes";
     service
         .route(Route::query::<ReadSecondFactor>(own, Of::Caller))
         .route(Route::operation::<SetUpSecondFactor>(Method::Post, own).creates())
@@ -119,7 +119,7 @@ fn with_second_factor(service: Service) -> Service {
         .route(Route::operation::<RenewRecoveryCodes>(Method::Post, recovery_codes))
         .route(Route::operation::<TurnOffSecondFactor>(
             Method::Post,
-            "/v1/me/second-factor/removal",
+            "/v2/me/second-factor/removal",
         ))
         .route(
             Route::operation::<ClearSecondFactor>(Method::Delete, of_user)

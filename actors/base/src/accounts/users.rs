@@ -25,7 +25,7 @@ pub struct Users {
 #[data]
 pub struct UserList {
     /// In the order asked, each once. Those that do not exist are left out.
-    pub users: Vec<AccountProfile>,
+    pub items: Vec<AccountProfile>,
 }
 
 /// The accounts of a whole table.
@@ -112,6 +112,6 @@ impl Operation for Users {
     fn run(&self, cx: &mut Operating<'_>) -> Result<UserList, Stop> {
         let found =
             cx.ask_many_recent(self.ids.distinct().into_iter().map(|it| (it, Profile {})))?;
-        Ok(UserList { users: found.into_iter().flatten().collect() })
+        Ok(UserList { items: found.into_iter().flatten().collect() })
     }
 }

@@ -133,6 +133,7 @@ pub struct ListApiKeys {
 #[data]
 pub struct ApiKeyPage {
     /// At most 100.
+    #[serde(rename = "items")]
     pub api_keys: Vec<ApiKey>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<Id>,

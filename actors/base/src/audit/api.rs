@@ -51,7 +51,8 @@ pub struct AuditEntry {
     /// Names the entry.
     pub id: Id,
     /// When the change began.
-    #[schemars(extend("x-v2" = "created_at"))]
+    // Spools that gateways have left on disk say `at`.
+    #[serde(rename = "created_at", alias = "at")]
     pub at: Time,
     /// The name of the key, or `operator token`; at most 63 characters.
     pub who: String,
@@ -103,7 +104,7 @@ pub struct SearchAuditLog {
 #[data]
 pub struct AuditPage {
     /// At most 100.
-    pub entries: Vec<AuditEntry>,
+    pub items: Vec<AuditEntry>,
     /// Where to go on (`cursor`), when there may be more.
     pub next: Option<Id>,
 }

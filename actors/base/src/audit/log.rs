@@ -72,7 +72,7 @@ impl Answer<SearchAuditLog> for AuditLog {
         let to = search.to.map_or(Id::MAX, |it| Id::random(it, u64::MAX));
         let to = to.min(search.cursor.unwrap_or(Id::MAX));
         if from >= to {
-            return Ok(AuditPage { entries: Vec::new(), next: None });
+            return Ok(AuditPage { items: Vec::new(), next: None });
         }
         let mut rows = cx.scan_range::<Entries>((&from, &to), Order::Down, SCAN_ROWS_MAX);
         let examined = rows.get(SCAN_ROWS_MAX - 1).map(|it| it.0);
@@ -112,7 +112,7 @@ impl Operation for SearchAuditLog {
 
         // Both entities have been examined only down to the later of their cursors.
         let examined = pages.iter().filter_map(|it| it.next).max();
-        let entries = pages.into_iter().flat_map(|it| it.entries);
+        let entries = pages.into_iter().flat_map(|it| it.items);
         let mut rows: Vec<_> =
             entries.filter(|it| Some(it.id) >= examined).map(|it| (it.id, it)).collect();
         // An entry that has waited on a node is in the log of changes, and its beginning may be in the other.
@@ -128,5 +128,5 @@ fn audit_page(
     examined: Option<Id>,
 ) -> AuditPage {
     let (rows, next) = page(rows, search.limit.items());
-    AuditPage { entries: rows.into_iter().map(|it| it.1).collect(), next: next.or(examined) }
+    AuditPage { items: rows.into_iter().map(|it| it.1).collect(), next: next.or(examined) }
 }

@@ -7,7 +7,7 @@ use crate::audit::log::AuditLog;
 
 /// Entity, route and setting of the audit log.
 pub fn service() -> Service {
-    let search = Route::operation::<SearchAuditLog>(Method::Get, "/v1/operator/audit-log");
+    let search = Route::operation::<SearchAuditLog>(Method::Get, "/v2/operator/audit-log");
     Service::new("audit")
         .entity::<AuditLog>()
         .setting::<EntriesKept>()

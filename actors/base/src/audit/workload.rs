@@ -38,7 +38,7 @@ impl Model for Results {
 
     fn queries() -> Vec<Step<Self>> {
         let observe =
-            |page: AuditPage| page.entries.into_iter().map(|it| (it.id, it.result)).collect();
+            |page: AuditPage| page.items.into_iter().map(|it| (it.id, it.result)).collect();
         vec![Step::query(&KeyringId::ONLY, &SearchAuditLog::default(), observe, |Self(all)| {
             Some(all.iter().rev().map(|(id, it)| (*id, (*it).to_owned())).collect::<Vec<_>>())
         })]

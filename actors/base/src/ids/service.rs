@@ -12,6 +12,6 @@ use crate::ids::make_ids::MakeIds;
 pub fn service() -> Service {
     Service::new("ids")
         .entity::<Generator>()
-        .route(Route::operation::<MakeIds>(Method::Post, "/v1/ids"))
-        .route(Route::operation::<DecodeId>(Method::Get, "/v1/ids/{id}"))
+        .route(Route::operation::<MakeIds>(Method::Post, "/v2/ids"))
+        .route(Route::operation::<DecodeId>(Method::Get, "/v2/ids/{id}"))
 }

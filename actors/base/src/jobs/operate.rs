@@ -33,7 +33,7 @@ pub struct InspectQueues {
 #[data]
 pub struct QueueStatusPage {
     /// At most as many as were wanted.
-    pub queues: Vec<QueueStatus>,
+    pub items: Vec<QueueStatus>,
     /// The cursor of the next page, if there is one.
     pub next: Option<QueueId>,
 }
@@ -78,7 +78,7 @@ impl Operation for InspectQueues {
             let status = queues.entry(partition.queue().clone());
             status.or_insert_with(|| QueueStatus::new(partition.queue().clone())).add(view);
         }
-        Ok(QueueStatusPage { queues: queues.into_values().collect(), next: list.next })
+        Ok(QueueStatusPage { items: queues.into_values().collect(), next: list.next })
     }
 }
 
@@ -119,7 +119,7 @@ pub struct InspectJobs {
 #[data]
 pub struct JobPage {
     /// At most as many as were wanted.
-    pub jobs: Vec<JobView>,
+    pub items: Vec<JobView>,
     /// The cursor of the next page, if there is one.
     pub next: Option<JobId>,
     /// How many partitions have not answered: their jobs are missing.
@@ -142,7 +142,7 @@ impl Operation for InspectJobs {
         // A partition tells as many as are wanted: more of them than that are a sign of another page.
         let (jobs, next) = page(by_age.into_iter().collect(), self.limit.items());
         let jobs = jobs.into_iter().map(|(_, it)| it).collect();
-        Ok(JobPage { jobs, next, silent_partitions })
+        Ok(JobPage { items: jobs, next, silent_partitions })
     }
 }
 

@@ -31,7 +31,7 @@ refusals! {
         Unknown => 404 "queue_unknown" "There is no such queue; it may have been deleted.",
         Size => 422 "job_piece_size" "A payload has at most {PIECES_MAX} pieces of {PIECE_BYTES_MAX} bytes.",
         Enqueued => 409 "job_enqueued" "The job is enqueued already; its payload cannot change.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 

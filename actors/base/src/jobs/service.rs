@@ -17,16 +17,16 @@ pub fn service() -> Service {
     // Payloads are the data and the orders of every system, such as mails.
     let payloads = Permission::ALL.sampled().naming(&["job"]);
     let reads = Permission::ALL.auditing_access();
-    let jobs = "/v1/operator/queues/{queue}/jobs";
-    let job = "/v1/operator/queues/{queue}/jobs/{job}";
-    let pause = "/v1/operator/queues/{queue}/pause";
-    let retry = "/v1/operator/queues/{queue}/jobs/{job}/retry";
-    let sweep = "/v1/operator/queues/{queue}/sweep";
+    let jobs = "/v2/operator/queues/{queue}/jobs";
+    let job = "/v2/operator/queues/{queue}/jobs/{job}";
+    let pause = "/v2/operator/queues/{queue}/pause";
+    let retry = "/v2/operator/queues/{queue}/jobs/{job}/retry";
+    let sweep = "/v2/operator/queues/{queue}/sweep";
     Service::new("jobs")
         .entity::<Partition>()
         .entity::<QueueOwner>()
         .on(|it: &AccountClosed| vec![(QueueOwnerId(it.user.0), CloseAllQueues { is_last: false })])
-        .route(Route::operation::<InspectQueues>(Method::Get, "/v1/operator/queues").scope(queues))
+        .route(Route::operation::<InspectQueues>(Method::Get, "/v2/operator/queues").scope(queues))
         .route(Route::operation::<InspectJobs>(Method::Get, jobs).scope(reads))
         .route(Route::operation::<EnqueueJob>(Method::Post, jobs).scope(payloads).creates())
         .route(Route::operation::<PauseQueue>(Method::Put, pause).scope(queues))

@@ -22,34 +22,34 @@ pub fn defaults() -> Vec<SetLimit> {
         log_ins("logins", 30, 300, &[Part::Handle, Part::Address]),
         log_ins("logins_by_address", 3_000, 300, &[Part::Address]),
         SetLimit {
-            routes: routes(&["POST /v1/accounts"]),
+            routes: routes(&["POST /v2/accounts"]),
             exempt: loopback(),
             ..rule("registrations", 30, 3_600, &[Part::Address])
         },
         // A stolen token must not be enough to find out the password.
         SetLimit {
             routes: routes(&[
-                "PUT /v1/me/password",
-                "POST /v1/me/deletion",
-                "POST /v1/me/identities",
-                "PUT /v1/me/mail-address",
-                "POST /v1/me/mail-address/removal",
-                "POST /v1/me/second-factor",
-                "POST /v1/me/second-factor/recovery-codes",
-                "POST /v1/me/second-factor/removal",
+                "PUT /v2/me/password",
+                "POST /v2/me/deletion",
+                "POST /v2/me/identities",
+                "PUT /v2/me/mail-address",
+                "POST /v2/me/mail-address/removal",
+                "POST /v2/me/second-factor",
+                "POST /v2/me/second-factor/recovery-codes",
+                "POST /v2/me/second-factor/removal",
             ]),
             ..rule("passwords", 30, 300, &[Part::Account])
         },
         SetLimit {
-            routes: routes(&["POST /v1/drive/unlock"]),
+            routes: routes(&["POST /v2/drive/unlock"]),
             ..rule("link_passwords", 30, 300, &[Part::Address])
         },
         SetLimit {
-            routes: routes(&["POST /v1/reset-links"]),
+            routes: routes(&["POST /v2/reset-links"]),
             ..rule("reset_links", 30, 3_600, &[Part::Address])
         },
         SetLimit {
-            routes: routes(&["POST /v1/previews"]),
+            routes: routes(&["POST /v2/previews"]),
             ..rule("previews", 300, 300, &[Part::Account])
         },
     ]
@@ -63,21 +63,21 @@ pub fn safe_rules() -> Vec<SetLimit> {
         ..rule(name, limit, window_seconds, &[Part::Account])
     };
     vec![
-        of_member(posts, 300, 3_600, &["POST /v1/posts", "PATCH /v1/posts/{post}"]),
+        of_member(posts, 300, 3_600, &["POST /v2/posts", "PATCH /v2/posts/{post}"]),
         of_member(
             messages,
             600,
             600,
             &[
-                "POST /v1/conversations/{conversation}/messages",
-                "PATCH /v1/conversations/{conversation}/messages/{seq}",
+                "POST /v2/conversations/{conversation}/messages",
+                "PATCH /v2/conversations/{conversation}/messages/{seq}",
             ],
         ),
-        of_member(follows, 2_000, 86_400, &["PUT /v1/me/following/{user}"]),
+        of_member(follows, 2_000, 86_400, &["PUT /v2/me/following/{user}"]),
         // Each account may fill its quota of storage.
         SetLimit {
             burst: Some(10),
-            routes: routes(&["POST /v1/accounts"]),
+            routes: routes(&["POST /v2/accounts"]),
             exempt: loopback(),
             ..rule(accounts, 24, 86_400, &[Part::Address])
         },
@@ -90,9 +90,9 @@ fn loopback() -> Vec<Network> {
 
 fn log_ins(name: &str, limit: u32, window_seconds: u32, by: &[Part]) -> SetLimit {
     let routes = routes(&[
-        "POST /v1/sessions",
-        "POST /v1/password-resets",
-        "POST /v1/reset-links/redemption",
+        "POST /v2/sessions",
+        "POST /v2/password-resets",
+        "POST /v2/reset-links/redemption",
     ]);
     SetLimit { routes, ..rule(name, limit, window_seconds, by) }
 }

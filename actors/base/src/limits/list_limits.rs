@@ -14,7 +14,7 @@ pub struct ListLimits {}
 #[data]
 pub struct LimitList {
     /// By name, at most 64 of operators and 64 of settings.
-    pub limits: Vec<Limit>,
+    pub items: Vec<Limit>,
 }
 
 /// A rule, and how often it was applied.
@@ -55,6 +55,6 @@ impl Operation for ListLimits {
                 }
             }
         }
-        Ok(LimitList { limits: limits.into_values().collect() })
+        Ok(LimitList { items: limits.into_values().collect() })
     }
 }

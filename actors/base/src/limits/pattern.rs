@@ -1,4 +1,4 @@
-//! Route patterns: `POST /v1/sessions`, `/v1/me/*`.
+//! Route patterns: `POST /v2/sessions`, `/v2/me/*`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,7 +17,7 @@ const METHODS: [&str; 5] = ["DELETE", "GET", "PATCH", "POST", "PUT"];
 #[data]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
-#[schemars(extend("pattern" = "^((DELETE|GET|PATCH|POST|PUT) )?/[!-~]*$", "maxLength" = 128, "examples" = ["POST /v1/sessions"]))]
+#[schemars(extend("pattern" = "^((DELETE|GET|PATCH|POST|PUT) )?/[!-~]*$", "maxLength" = 128, "examples" = ["POST /v2/sessions"]))]
 pub struct RoutePattern(String);
 
 /// The text is no pattern.
@@ -26,7 +26,7 @@ pub struct NoPattern;
 
 impl fmt::Display for NoPattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("expected a route such as POST /v1/sessions, or /v1/me/*")
+        f.write_str("expected a route such as POST /v2/sessions, or /v2/me/*")
     }
 }
 

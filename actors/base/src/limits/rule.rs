@@ -46,7 +46,7 @@ pub struct SetLimit {
     /// most [`LIST_ITEMS_MAX`].
     #[serde(default)]
     pub by: Vec<Part>,
-    /// Which routes are counted, such as `POST /v1/me/feed` or `/v1/me/*`: all when not given. At most
+    /// Which routes are counted, such as `POST /v2/me/feed` or `/v2/me/*`: all when not given. At most
     /// [`LIST_ITEMS_MAX`].
     #[serde(default)]
     pub routes: Vec<RoutePattern>,
@@ -116,7 +116,7 @@ pub enum Mode {
 /// The cost of a request to a route.
 #[data]
 pub struct RouteCost {
-    /// The route, such as `POST /v1/me/links`.
+    /// The route, such as `POST /v2/me/links`.
     pub route: RoutePattern,
     /// Units of each request.
     pub units: u32,

@@ -10,12 +10,12 @@ use crate::limits::{Counter, RuleBook, Tally};
 /// Entities and routes of rate limits.
 pub fn service() -> Service {
     let limits = Permission::of("limits").read_only().naming(&["limit", "window_seconds", "mode"]);
-    let (path, book) = ("/v1/operator/limits/{name}", Of::Only("0"));
+    let (path, book) = ("/v2/operator/limits/{name}", Of::Only("0"));
     Service::new("limits")
         .entity::<Counter>()
         .entity::<RuleBook>()
         .entity::<Tally>()
-        .route(Route::operation::<ListLimits>(Method::Get, "/v1/operator/limits").scope(limits))
+        .route(Route::operation::<ListLimits>(Method::Get, "/v2/operator/limits").scope(limits))
         .route(Route::command::<SetLimit>(Method::Put, path, book).scope(limits))
         .route(Route::command::<DeleteLimit>(Method::Delete, path, book).scope(limits))
 }

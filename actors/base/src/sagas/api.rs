@@ -208,8 +208,7 @@ pub struct SagaView {
     /// How far it is.
     pub state: SagaState,
     /// When it began.
-    #[schemars(extend("x-v2" = "created_at"))]
-    pub begun_at: Time,
+    pub created_at: Time,
     /// The step in hand, or the one whose refusal ended the saga: entity and command, at most 400 bytes.
     pub step: Option<String>,
     /// Refusals of the step in hand, one after the other. It is repeated with growing pauses.

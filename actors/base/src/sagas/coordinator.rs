@@ -196,7 +196,7 @@ impl Running {
             state: self.progress.state(&self.plan.steps),
             step: Some(self.command().name.clone()),
             name: self.plan.name,
-            begun_at: self.plan.begun_at,
+            created_at: self.plan.begun_at,
             refusals,
             is_stuck: refusals >= STUCK_REFUSALS,
         }
@@ -207,7 +207,7 @@ impl Outcome {
     fn view(self, saga: SagaId) -> SagaView {
         let Self { name, begun_at, refused: step } = self;
         let state = if step.is_some() { SagaState::Compensated } else { SagaState::Done };
-        SagaView { saga, name, state, begun_at, step, refusals: 0, is_stuck: false }
+        SagaView { saga, name, state, created_at: begun_at, step, refusals: 0, is_stuck: false }
     }
 }
 

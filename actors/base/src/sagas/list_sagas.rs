@@ -19,7 +19,7 @@ pub struct ListSagas {
 #[data]
 pub struct SagasPage {
     /// Oldest first, at most as many as wanted.
-    pub sagas: Vec<SagaView>,
+    pub items: Vec<SagaView>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<SagaId>,
 }
@@ -45,7 +45,7 @@ impl Operation for ListSagas {
         let mut found: Vec<_> = found.flat_map(|it| it.sagas).map(|it| (it.saga, it)).collect();
         found.sort_by_key(|(saga, _)| *saga);
         let (sagas, next) = page(found, self.limit.items());
-        Ok(SagasPage { sagas: sagas.into_iter().map(|(_, it)| it).collect(), next })
+        Ok(SagasPage { items: sagas.into_iter().map(|(_, it)| it).collect(), next })
     }
 }
 

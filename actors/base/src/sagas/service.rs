@@ -11,6 +11,6 @@ pub fn service() -> Service {
     Service::new("sagas")
         .entity::<Coordinator>()
         .entity::<Receipt>()
-        .route(Route::operation::<ListSagas>(Method::Get, "/v1/operator/sagas").scope(jobs))
-        .route(Route::operation::<FindSaga>(Method::Get, "/v1/operator/sagas/{saga}").scope(jobs))
+        .route(Route::operation::<ListSagas>(Method::Get, "/v2/operator/sagas").scope(jobs))
+        .route(Route::operation::<FindSaga>(Method::Get, "/v2/operator/sagas/{saga}").scope(jobs))
 }

@@ -151,7 +151,7 @@ pub struct ListSchedules {
 #[data]
 pub struct ScheduleList {
     /// At most as many as were wanted.
-    pub schedules: Vec<ScheduleView>,
+    pub items: Vec<ScheduleView>,
     /// The cursor of the next page, if there is one.
     pub next: Option<ScheduleName>,
 }
@@ -171,8 +171,7 @@ pub struct ScheduleView {
     /// Whether it enqueues nothing.
     pub is_paused: bool,
     /// The next runs: at most 5, in a list one. There is none when it is paused or has ended.
-    #[schemars(extend("x-v2" = "upcoming"))]
-    pub next: Vec<ScheduledRun>,
+    pub upcoming: Vec<ScheduledRun>,
     /// When the last run was due that has enqueued a job.
     pub last_due_at: Option<Time>,
     /// The last run whose job was refused by the queue.
@@ -218,6 +217,5 @@ pub struct PreviewSchedule {
 #[data]
 pub struct SchedulePreview {
     /// The next runs: at most 5.
-    #[schemars(extend("x-v2" = "upcoming"))]
-    pub next: Vec<ScheduledRun>,
+    pub upcoming: Vec<ScheduledRun>,
 }

@@ -170,7 +170,7 @@ impl Schedule {
         ScheduleView {
             schedule: self.set.clone(),
             is_paused: self.is_paused,
-            next: self.timing().runs(next, runs, &self.set.zone),
+            upcoming: self.timing().runs(next, runs, &self.set.zone),
             last_due_at: self.last_due_at,
             last_error: self.refused_at.map(error),
             created_at: self.created_at,
@@ -376,7 +376,7 @@ impl Answer<ListSchedules> for ScheduleOwner {
             it.set.payload.truncate(preview);
             it.view(1)
         });
-        Ok(ScheduleList { schedules: schedules.collect(), next })
+        Ok(ScheduleList { items: schedules.collect(), next })
     }
 }
 
@@ -394,6 +394,6 @@ impl Answer<PreviewSchedule> for ScheduleOwner {
     fn answer(&self, it: PreviewSchedule, view: &Cx<'_>) -> Result<SchedulePreview, ScheduleError> {
         let timing = Timing::read(it.start, &it.zone, it.rule.as_deref(), &[])?;
         let first = timing.first_after(view.now())?;
-        Ok(SchedulePreview { next: timing.runs(Some(first), NEXT_RUNS, &it.zone) })
+        Ok(SchedulePreview { upcoming: timing.runs(Some(first), NEXT_RUNS, &it.zone) })
     }
 }

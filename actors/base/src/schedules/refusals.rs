@@ -20,7 +20,7 @@ refusals! {
         Never => 422 "schedule_never" "The schedule would never run: its rule means no date, such as 31 February, or none in {AHEAD_YEARS_MAX} years.",
         Past => 422 "schedule_past" "The schedule would not run any more: all its times have passed.",
         Count => 409 "schedule_count" "There are {SCHEDULES_MAX} schedules already; delete one first.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 

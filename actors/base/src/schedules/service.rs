@@ -18,8 +18,8 @@ const SYSTEM: Of = Of::Only("00000000000000000000000000");
 // Inline, so that its generic code is compiled only for applications that add this service.
 #[inline]
 pub fn service() -> Service {
-    let (all, one) = ("/v1/me/schedules", "/v1/me/schedules/{name}");
-    let (pause, preview) = ("/v1/me/schedules/{name}/pause", "/v1/me/schedule-preview");
+    let (all, one) = ("/v2/me/schedules", "/v2/me/schedules/{name}");
+    let (pause, preview) = ("/v2/me/schedules/{name}/pause", "/v2/me/schedule-preview");
     let service = Service::new("schedules")
         .entity::<ScheduleOwner>()
         .on(|it: &AccountClosed| {
@@ -32,8 +32,8 @@ pub fn service() -> Service {
         .route(Route::command::<PauseSchedule>(Method::Put, pause, Of::Caller))
         .route(Route::query::<PreviewSchedule>(preview, Of::Caller));
 
-    let (all, one) = ("/v1/operator/schedules", "/v1/operator/schedules/{name}");
-    let (pause, preview) = ("/v1/operator/schedules/{name}/pause", "/v1/operator/schedule-preview");
+    let (all, one) = ("/v2/operator/schedules", "/v2/operator/schedules/{name}");
+    let (pause, preview) = ("/v2/operator/schedules/{name}/pause", "/v2/operator/schedule-preview");
     let system = |name, mut route: Route| {
         route.name = name;
         // A schedule has the payload of a job, which may be of any system.

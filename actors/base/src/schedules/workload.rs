@@ -136,14 +136,14 @@ impl Workload for Scheduling {
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         match self.pending.end(client) {
             Operation::Preview => {
-                let next = done.reply::<SchedulePreview>().map(|it| it.next[0].at);
+                let next = done.reply::<SchedulePreview>().map(|it| it.upcoming[0].at);
                 self.minute = self.minute.or(next);
             }
             Operation::Set(number) => {
                 let known = &mut self.schedules[number];
                 known.fate = Fate::of(done);
                 // Some of its runs may have passed before it was there.
-                if let Some(first) = done.reply::<ScheduleView>().map(|it| it.next[0].at) {
+                if let Some(first) = done.reply::<ScheduleView>().map(|it| it.upcoming[0].at) {
                     known.runs -= first.since(known.start).as_secs() / MINUTE.as_secs();
                 }
             }

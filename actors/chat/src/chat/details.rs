@@ -267,7 +267,7 @@ pub fn read_details(
 fn details(cx: &Cx<'_>) -> ConversationDetails {
     let earliest = || {
         let joined = cx.scan_all::<Members>(2).into_iter().map(|(_, it)| it.since);
-        joined.chain(cx.get::<Messages>(&Seq(1)).map(|it| it.sent_at)).fold(cx.now(), Ord::min)
+        joined.chain(cx.get::<Messages>(&Seq(1)).map(|it| it.created_at)).fold(cx.now(), Ord::min)
     };
     cx.get::<Details>(&()).unwrap_or_else(|| unstored(cx.key(), earliest))
 }

@@ -20,7 +20,7 @@ use crate::chat::tables::Listing;
 /// Puts a channel into the public list, or takes it out. For admins. A repeat changes nothing.
 #[data]
 pub struct SetChannelListing {
-    /// Whether every account finds it in `GET /v1/channels`.
+    /// Whether every account finds it in `GET /v2/channels`.
     pub is_listed: bool,
 }
 
@@ -60,7 +60,7 @@ pub struct ListedChannels {
 #[data]
 pub struct PublicChannelsPage {
     /// At most as many as wanted.
-    pub conversations: Vec<ConversationView>,
+    pub items: Vec<ConversationView>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<ConversationId>,
 }
@@ -98,7 +98,7 @@ impl Operation for PublicChannels {
         // The last member of one may have left a moment ago.
         let open =
             conversations.into_iter().zip(summaries).filter_map(|(id, it)| Some((id, it.ok()?)));
-        Ok(PublicChannelsPage { conversations: show(open.collect(), cx)?, next })
+        Ok(PublicChannelsPage { items: show(open.collect(), cx)?, next })
     }
 }
 

@@ -77,7 +77,7 @@ impl Conversation {
         let Append { client_id, body, mentions, files, reply_to, thread } = append;
         let name = (caller(cx)?, client_id.clone());
         if let Some(seq) = cx.get::<ClientIds>(&name) {
-            return Ok(SentMessage { seq, sent_at: stored(seq, cx)?.sent_at });
+            return Ok(SentMessage { seq, sent_at: stored(seq, cx)?.created_at });
         }
         let author = self.writer(cx)?;
         reply_to.map(|it| stored(it, cx)).transpose()?;
@@ -91,7 +91,12 @@ impl Conversation {
         let stays_behind =
             thread.is_some() && cx.release().is_finalized() && self.counts(&member, cx).unread > 0;
         (self.last, self.last_at) = (seq, sent_at);
-        let blank = ChatMessage { seq, author: Some(author), sent_at, ..ChatMessage::default() };
+        let blank = ChatMessage {
+            seq,
+            author: Some(author),
+            created_at: sent_at,
+            ..ChatMessage::default()
+        };
         let mut message =
             ChatMessage { client_id, body, mentions, files, reply_to, thread, custom, ..blank };
         if !stays_behind {
@@ -244,12 +249,12 @@ impl Conversation {
 
     /// Leaves only the place of a message.
     pub(super) fn vacate(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
-        let ChatMessage { author: Some(author), seq, thread, replies, sent_at, .. } = *message
+        let ChatMessage { author: Some(author), seq, thread, replies, created_at, .. } = *message
         else {
             return;
         };
         self.store(
-            &mut ChatMessage { seq, thread, replies, sent_at, ..ChatMessage::default() },
+            &mut ChatMessage { seq, thread, replies, created_at, ..ChatMessage::default() },
             cx,
         );
         if cx.get::<Uncounted>(&seq).is_some() {

@@ -33,7 +33,7 @@ base::old_layouts! {
     pub struct ChatMessageV1 for ChatMessage {
         seq: Seq, version: u64, author: Option<UserId>, client_id: String, body: String, mentions: Vec<Mention>,
         files: Vec<ChatFile>, reply_to: Option<Seq>, thread: Option<Seq>, replies: u64, reactions: Vec<EmojiCount>,
-        sent_at: Time, edited_at: Option<Time>;
+        created_at: Time, edited_at: Option<Time>;
         custom = None
     }
     pub struct DeliverChangeV1 for DeliverChange {

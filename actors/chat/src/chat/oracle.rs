@@ -155,9 +155,9 @@ impl Reader<'_> {
         let (conversation, limit) = (self.conversation, PageLimit::MAX);
         let history =
             ChatHistory { conversation, cursor: None, forward: false, thread: None, limit };
-        let history = self.attempt(view, |cx| history.run(cx))?.map(|it| it.messages);
+        let history = self.attempt(view, |cx| history.run(cx))?.map(|it| it.items);
         let pins =
-            self.attempt(view, |cx| PinnedMessages { conversation }.run(cx))?.map(|it| it.messages);
+            self.attempt(view, |cx| PinnedMessages { conversation }.run(cx))?.map(|it| it.items);
         for (way, messages) in [("history", history), ("pins", pins)] {
             self.check_admitted(way, messages.is_some())?;
             for it in messages.into_iter().flatten() {
@@ -169,7 +169,7 @@ impl Reader<'_> {
             ConversationMembers { conversation, roster: Roster::Members, cursor: None, limit };
         let roster = self.attempt(view, |cx| roster.run(cx))?;
         self.check_admitted("members", roster.is_some())?;
-        for it in roster.into_iter().flat_map(|it| it.members) {
+        for it in roster.into_iter().flat_map(|it| it.items) {
             holds(it.read.is_none() || !self.hidden.contains(&it.profile.user), || {
                 format!("{} gets the read position of the hidden {it:?}", self.user)
             })?;

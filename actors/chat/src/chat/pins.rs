@@ -43,7 +43,7 @@ pub struct PinnedMessages {
 #[data]
 pub struct ChatPins {
     /// The latest first, at most 20.
-    pub messages: Vec<MessageView>,
+    pub items: Vec<MessageView>,
 }
 
 impl Operation for PinMessage {
@@ -68,7 +68,7 @@ impl Operation for PinnedMessages {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ChatPins, Stop> {
         let pinned = cx.ask(&self.conversation, self)??;
-        Ok(ChatPins { messages: show_messages(pinned.messages, cx)? })
+        Ok(ChatPins { items: show_messages(pinned.messages, cx)? })
     }
 }
 

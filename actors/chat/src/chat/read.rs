@@ -37,7 +37,7 @@ pub struct MyConversations {
 #[data]
 pub struct ConversationsPage {
     /// At most as many as wanted.
-    pub conversations: Vec<ConversationView>,
+    pub items: Vec<ConversationView>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<Id>,
     /// Unread messages in all conversations that are neither muted nor requests.
@@ -120,7 +120,7 @@ pub struct ChatHistory {
 #[data]
 pub struct ChatHistoryPage {
     /// Without gaps, at most as many as wanted.
-    pub messages: Vec<MessageView>,
+    pub items: Vec<MessageView>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<Seq>,
 }
@@ -153,7 +153,7 @@ pub struct ConversationMembers {
 #[data]
 pub struct ChatMembersPage {
     /// At most as many as wanted.
-    pub members: Vec<ChatMember>,
+    pub items: Vec<ChatMember>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<UserId>,
 }
@@ -205,7 +205,7 @@ impl Operation for MyConversations {
         let (rows, next) = page(rows, self.limit.items());
         let mut conversations = show(rows.into_iter().filter_map(|it| it.1).collect(), cx)?;
         conversations.retain(|it| it.role.is_some());
-        Ok(ConversationsPage { conversations, next, unread, mentions })
+        Ok(ConversationsPage { items: conversations, next, unread, mentions })
     }
 }
 
@@ -245,7 +245,7 @@ impl Operation for ChatHistory {
     fn run(&self, cx: &mut Operating<'_>) -> Result<ChatHistoryPage, Stop> {
         let Self { conversation, cursor, forward: is_forward, thread, limit } = *self;
         let page = cx.ask(&conversation, &PageMessages { cursor, is_forward, thread, limit })??;
-        Ok(ChatHistoryPage { messages: show_messages(page.messages, cx)?, next: page.next })
+        Ok(ChatHistoryPage { items: show_messages(page.messages, cx)?, next: page.next })
     }
 }
 
@@ -280,7 +280,7 @@ impl Operation for ConversationMembers {
             let read = it.read.filter(|_| !hidden.contains(&it.user));
             Some(ChatMember { profile: users.get(it.user)?, role: it.role, read })
         });
-        Ok(ChatMembersPage { members: members.collect(), next: page.next })
+        Ok(ChatMembersPage { items: members.collect(), next: page.next })
     }
 }
 

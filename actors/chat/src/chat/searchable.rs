@@ -55,7 +55,7 @@ fn document(of: ConversationId, _: Seq, message: ChatMessage, _: &Related) -> Op
     let texts: Vec<_> = [message.body].into_iter().chain(files.flatten()).collect();
     Some(Document {
         kind: "message",
-        at: message.sent_at,
+        at: message.created_at,
         author: Some(message.author?.0),
         audience: Some(vec![Readers::MembersOf(of.0)]),
         text: texts.join("\n"),

@@ -9,10 +9,10 @@ use social::blocks::api::{UserBlocked, UserUnblocked};
 
 use crate::chat::api::{
     ChatInboxId, ConversationDeleted, ConversationWritten, DeleteConversation, DeleteMessage,
-    EditConversation, EraseInbox, LargeAboveMembers, LiftBan, MarkConversationRead, MessageDeleted,
-    MessageMissed, MessageWritten, MuteConversation, NoteChatBlock, PinMessage, PinnedMessages,
-    PublicChannels, ReadChannelListing, RemoveChatReaction, RemoveFromConversation,
-    SetChannelListing, SetChatRole, UnpinMessage, UpdateConversation, UserInvited,
+    EraseInbox, LargeAboveMembers, LiftBan, MarkConversationRead, MessageDeleted, MessageMissed,
+    MessageWritten, MuteConversation, NoteChatBlock, PinMessage, PinnedMessages, PublicChannels,
+    ReadChannelListing, RemoveChatReaction, RemoveFromConversation, SetChannelListing, SetChatRole,
+    UnpinMessage, UpdateConversation, UserInvited,
 };
 use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
 use crate::chat::conversation::Conversation;
@@ -29,22 +29,22 @@ use crate::chat::start::{
     OpenDirectConversation,
 };
 use crate::chat::suspension::standing_changed;
-use crate::chat::write::{AddChatReaction, EditMessage, SendMessage, SendTyping, UpdateMessage};
+use crate::chat::write::{AddChatReaction, SendMessage, SendTyping, UpdateMessage};
 
-const ONE: &str = "/v1/conversations/{conversation}";
-const BAN: &str = "/v1/conversations/{conversation}/bans/{user}";
-const INVITATION: &str = "/v1/conversations/{conversation}/invitations/{user}";
-const LISTING: &str = "/v1/conversations/{conversation}/listing";
-const MEMBERS: &str = "/v1/conversations/{conversation}/members";
-const MEMBER: &str = "/v1/conversations/{conversation}/members/{user}";
-const MESSAGES: &str = "/v1/conversations/{conversation}/messages";
-const MESSAGE: &str = "/v1/conversations/{conversation}/messages/{seq}";
-const REACTIONS: &str = "/v1/conversations/{conversation}/messages/{seq}/reactions";
-const MUTE: &str = "/v1/conversations/{conversation}/mute";
-const PINS: &str = "/v1/conversations/{conversation}/pins";
-const PIN: &str = "/v1/conversations/{conversation}/pins/{seq}";
-const READ: &str = "/v1/conversations/{conversation}/read";
-const TYPING: &str = "/v1/conversations/{conversation}/typing";
+const ONE: &str = "/v2/conversations/{conversation}";
+const BAN: &str = "/v2/conversations/{conversation}/bans/{user}";
+const INVITATION: &str = "/v2/conversations/{conversation}/invitations/{user}";
+const LISTING: &str = "/v2/conversations/{conversation}/listing";
+const MEMBERS: &str = "/v2/conversations/{conversation}/members";
+const MEMBER: &str = "/v2/conversations/{conversation}/members/{user}";
+const MESSAGES: &str = "/v2/conversations/{conversation}/messages";
+const MESSAGE: &str = "/v2/conversations/{conversation}/messages/{seq}";
+const REACTIONS: &str = "/v2/conversations/{conversation}/messages/{seq}/reactions";
+const MUTE: &str = "/v2/conversations/{conversation}/mute";
+const PINS: &str = "/v2/conversations/{conversation}/pins";
+const PIN: &str = "/v2/conversations/{conversation}/pins/{seq}";
+const READ: &str = "/v2/conversations/{conversation}/read";
+const TYPING: &str = "/v2/conversations/{conversation}/typing";
 
 /// Entities, events, routes, channels of chat.
 pub fn service() -> Service {
@@ -81,18 +81,14 @@ pub fn service() -> Service {
 fn with_routes(service: Service) -> Service {
     let of = Of::Path("conversation");
     service
-        .route(Route::operation::<MyConversations>(Get, "/v1/me/conversations"))
-        .route(Route::operation::<OpenDirectConversation>(Put, "/v1/me/conversations/{user}"))
+        .route(Route::operation::<MyConversations>(Get, "/v2/me/conversations"))
+        .route(Route::operation::<OpenDirectConversation>(Put, "/v2/me/conversations/{user}"))
         .route(
-            Route::operation::<NewConversation>(Post, "/v1/conversations")
+            Route::operation::<NewConversation>(Post, "/v2/conversations")
                 .named("CreateConversation")
                 .creates(),
         )
         .route(Route::operation::<ReadConversation>(Get, ONE))
-        .route(
-            Route::command::<EditConversation>(Put, ONE, of)
-                .deprecated("PATCH /v1/conversations/{conversation}"),
-        )
         .route(versioned(Route::operation::<UpdateConversation>(Patch, ONE)))
         .route(Route::operation::<DeleteConversation>(Delete, ONE))
         .route(Route::operation::<InviteToConversation>(Put, INVITATION))
@@ -104,10 +100,6 @@ fn with_routes(service: Service) -> Service {
         .route(Route::command::<LiftBan>(Delete, BAN, of))
         .route(Route::operation::<ChatHistory>(Get, MESSAGES))
         .route(Route::operation::<SendMessage>(Post, MESSAGES).creates())
-        .route(
-            Route::operation::<EditMessage>(Put, MESSAGE)
-                .deprecated("PATCH /v1/conversations/{conversation}/messages/{seq}"),
-        )
         .route(Route::operation::<GetMessage>(Get, MESSAGE))
         .route(versioned(Route::operation::<UpdateMessage>(Patch, MESSAGE)))
         .route(Route::command::<DeleteMessage>(Delete, MESSAGE, of))
@@ -119,7 +111,7 @@ fn with_routes(service: Service) -> Service {
         .route(Route::operation::<PinnedMessages>(Get, PINS))
         .route(Route::operation::<PinMessage>(Put, PIN))
         .route(Route::command::<UnpinMessage>(Delete, PIN, of))
-        .route(Route::operation::<PublicChannels>(Get, "/v1/channels"))
+        .route(Route::operation::<PublicChannels>(Get, "/v2/channels"))
         .route(Route::query::<ReadChannelListing>(LISTING, of))
         .route(Route::command::<SetChannelListing>(Put, LISTING, of))
 }

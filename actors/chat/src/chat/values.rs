@@ -132,8 +132,7 @@ pub struct ChatMessage {
     /// In the order in which they were first given.
     pub reactions: Vec<EmojiCount>,
     /// When the conversation took it.
-    #[schemars(extend("x-v2" = "created_at"))]
-    pub sent_at: Time,
+    pub created_at: Time,
     /// When its text was last changed.
     pub edited_at: Option<Time>,
     /// The application's own fields.
@@ -141,7 +140,7 @@ pub struct ChatMessage {
     pub custom: Option<Custom>,
 }
 
-/// A file of a message. Its address is `/media/AUTHOR/FILE/SIZE`; `/v1/videos/FILE` has that of a video.
+/// A file of a message. Its address is `/media/AUTHOR/FILE/SIZE`; `/v2/videos/FILE` has that of a video.
 #[data]
 pub struct ChatFile {
     /// Which file of the author.

@@ -145,8 +145,8 @@ impl Users {
             replies: message.replies,
             reactions: message.reactions,
             own_reactions: None,
-            created_at: message.sent_at,
-            sent_at: message.sent_at,
+            created_at: message.created_at,
+            sent_at: message.created_at,
             edited_at: message.edited_at,
             custom: message.custom,
         }

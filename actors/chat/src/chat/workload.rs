@@ -219,14 +219,14 @@ impl Chatting {
         }
         let (roster, limit) = (Roster::Members, PageLimit::MAX);
         let members = ConversationMembers { conversation, roster, cursor: None, limit };
-        let members = view.perform(&Caller::Account(user(0).0), &members)?.members;
+        let members = view.perform(&Caller::Account(user(0).0), &members)?.items;
         let users: Vec<UserId> = (0..self.users).map(user).collect();
         for user in users.iter().copied() {
             let list = view.perform(
                 &Caller::Account(user.0),
                 &MyConversations { is_request: None, cursor: None, limit },
             )?;
-            let listed = list.conversations.into_iter().find(|it| it.conversation == conversation);
+            let listed = list.items.into_iter().find(|it| it.conversation == conversation);
             let is_member = members.iter().any(|it| it.profile.user == user);
             holds(listed.is_some() == is_member, || format!("{user} lists {listed:?}"))?;
             let hidden = self.facts.hidden_from(user, &users, view)?;
@@ -309,7 +309,7 @@ fn history(conversation: ConversationId, view: &mut View<'_>) -> Result<Vec<Mess
     let mut messages = Vec::new();
     loop {
         let page = view.perform(&Caller::Account(user(0).0), &asked)?;
-        messages.extend(page.messages);
+        messages.extend(page.items);
         asked.cursor = page.next;
         if asked.cursor.is_none() {
             let is_whole = messages.iter().zip(1..).all(|(it, seq)| it.seq == Seq(seq));

@@ -13,7 +13,7 @@ use social::blocks::api::{BlockedError, check_blocked};
 use crate::chat::api::{
     AddReaction, Append, AppendWithCustom, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChangeMessage,
     ChatFile, ConversationId, EMOJI_CHARS_MAX, FILES_MAX, MessageError, MessageView, NoMemberError,
-    NoteTyping, Outreach, Rewrite, Seq, Summarize, read_message,
+    NoteTyping, Outreach, Seq, Summarize, read_message,
 };
 use crate::chat::everyone::mentioned_in;
 use crate::chat::messages::check_size;
@@ -43,18 +43,6 @@ pub struct SendMessage {
     /// The application's own fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom: Option<Custom>,
-}
-
-/// Replaces the text of an own message. A repeat changes nothing.
-#[data]
-pub struct EditMessage {
-    /// Where.
-    pub conversation: ConversationId,
-    /// Which message.
-    pub seq: Seq,
-    /// The text, at most 4096 characters.
-    #[schemars(length(max = BODY_CHARS_MAX))]
-    pub body: String,
 }
 
 /// Changes an own message, and returns it. What is not given stays as it is.
@@ -99,7 +87,7 @@ impl Operation for SendMessage {
     type Reply = MessageView;
 
     fn problems() -> Vec<ProblemClass> {
-        [&EditMessage::problems(), UnknownFileError::PROBLEMS, &[PARTLY_DONE]].concat()
+        [&UpdateMessage::problems(), UnknownFileError::PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
@@ -118,28 +106,11 @@ impl Operation for SendMessage {
     }
 }
 
-impl Operation for EditMessage {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [&AddChatReaction::problems(), CHECK_PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let Self { conversation, seq, body } = self.clone();
-        check_size(&body)?;
-        check_peer(conversation, cx)?;
-        check_write(WriteKind::MessageEdit, self, cx)?;
-        let mentions = mentioned_in(conversation, &body, cx)?;
-        Ok(cx.call(&conversation, &Rewrite { seq, body, mentions })??)
-    }
-}
-
 impl Operation for UpdateMessage {
     type Reply = MessageView;
 
     fn problems() -> Vec<ProblemClass> {
-        [EditMessage::problems(), vec![PARTLY_DONE]].concat()
+        [&AddChatReaction::problems(), CHECK_PROBLEMS, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {

@@ -67,7 +67,7 @@ impl Facts {
         let asked = PresenceOfUsers { ids: user.to_string().parse().expect("one id") };
         for reader in self.audiences.keys() {
             let caller = Caller::Account(reader.0);
-            let route = !view.perform(&caller, &asked)?.users.is_empty();
+            let route = !view.perform(&caller, &asked)?.items.is_empty();
             let channel =
                 view.run(&caller, |cx| PresenceChannel::authorizes(&PresenceId(user), cx))?;
             holds(route == channel && self.allows(*reader, user, route), || {

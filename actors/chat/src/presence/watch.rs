@@ -20,7 +20,7 @@ pub struct PresenceOfUsers {
 #[data]
 pub struct UserPresences {
     /// In the order asked, each once. Those that the caller may not see are left out.
-    pub users: Vec<UserPresence>,
+    pub items: Vec<UserPresence>,
 }
 
 /// The channel `presence:USER`.
@@ -38,7 +38,7 @@ impl Operation for PresenceOfUsers {
         let visible = visible(&self.ids.distinct(), cx)?;
         // Not from the cache: a client that subscribes and then asks must miss no change.
         let found = cx.ask_many(visible.into_iter().map(|it| (PresenceId(it), MyPresence {})))?;
-        Ok(UserPresences { users: found.into_iter().map(|Ok(it)| it.presence).collect() })
+        Ok(UserPresences { items: found.into_iter().map(|Ok(it)| it.presence).collect() })
     }
 }
 

@@ -247,7 +247,7 @@ pub struct ListCrawlHosts {
 #[data]
 pub struct CrawlHostPage {
     /// At most 100.
-    pub hosts: Vec<CrawlHost>,
+    pub items: Vec<CrawlHost>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<HostName>,
 }
@@ -336,7 +336,7 @@ pub struct ListCrawledPages {
 #[data(version = 2)]
 pub struct CrawledPages {
     /// At most 100.
-    pub pages: Vec<CrawledPage>,
+    pub items: Vec<CrawledPage>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<Id>,
 }

@@ -310,7 +310,7 @@ impl Answer<ListCrawlHosts> for Crawl {
         from.0.truncate(from.0.floor_char_boundary(u8::MAX.into()));
         let mut rows = cx.scan::<Hosts>(&from, list.limit.items() + 1);
         let next = rows.drain(list.limit.items().min(rows.len())..).next().map(|it| it.0);
-        Ok(CrawlHostPage { hosts: rows.into_iter().map(|it| it.1.view).collect(), next })
+        Ok(CrawlHostPage { items: rows.into_iter().map(|it| it.1.view).collect(), next })
     }
 }
 

@@ -19,7 +19,7 @@ pub(super) struct ListCrawls {}
 #[data]
 pub(super) struct CrawlList {
     /// At most 100, newest first.
-    crawls: Vec<CrawlView>,
+    items: Vec<CrawlView>,
 }
 
 impl Operation for CrawlSettings {
@@ -61,6 +61,6 @@ impl Operation for ListCrawls {
     fn run(&self, cx: &mut Operating<'_>) -> Result<CrawlList, Stop> {
         let ids = cx.ask(&CrawlListId(0), &ReadCrawlIds {})??.0.into_iter().rev();
         let crawls = cx.ask_many(ids.map(|it| (it, ReadCrawl {})))?;
-        Ok(CrawlList { crawls: crawls.into_iter().flatten().collect() })
+        Ok(CrawlList { items: crawls.into_iter().flatten().collect() })
     }
 }

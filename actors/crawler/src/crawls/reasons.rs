@@ -60,7 +60,7 @@ impl Answer<ListCrawledPages> for Site {
             let (outcome, fetched_at) = page.outcome.unzip();
             CrawledPage { url: page.link.url, depth: page.link.depth, outcome, fetched_at, reason }
         };
-        Ok(CrawledPages { pages: rows.into_iter().map(show).collect(), next })
+        Ok(CrawledPages { items: rows.into_iter().map(show).collect(), next })
     }
 }
 

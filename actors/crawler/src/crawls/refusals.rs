@@ -9,7 +9,7 @@ refusals! {
     pub OpenCrawlError {
         Invalid { field: String, expected: String } => 422 "crawl_invalid" "The field {field} needs {expected}.",
         Full => 409 "crawls_full" "There are at most {CRAWLS_MAX} crawls; delete one.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 

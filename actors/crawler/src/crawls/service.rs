@@ -18,8 +18,8 @@ use crate::crawls::texts::document;
 pub fn service() -> Service {
     let crawls = Permission::of("crawls").naming(&["crawl", "seeds", "state"]);
     let (all, one, crawl) =
-        ("/v1/operator/crawls", "/v1/operator/crawls/{crawl}", Of::Path("crawl"));
-    let pages = "/v1/operator/crawls/{crawl}/hosts/{host}/pages";
+        ("/v2/operator/crawls", "/v2/operator/crawls/{crawl}", Of::Path("crawl"));
+    let pages = "/v2/operator/crawls/{crawl}/hosts/{host}/pages";
     let mut start = Route::operation::<CrawlSettings>(Method::Post, all).creates();
     start.name = "StartCrawl";
     let routes = [
@@ -27,8 +27,8 @@ pub fn service() -> Service {
         Route::operation::<ListCrawls>(Method::Get, all),
         Route::query::<ReadCrawl>(one, crawl),
         Route::command::<DeleteCrawl>(Method::Delete, one, crawl),
-        Route::command::<SteerCrawl>(Method::Put, "/v1/operator/crawls/{crawl}/state", crawl),
-        Route::query::<ListCrawlHosts>("/v1/operator/crawls/{crawl}/hosts", crawl),
+        Route::command::<SteerCrawl>(Method::Put, "/v2/operator/crawls/{crawl}/state", crawl),
+        Route::query::<ListCrawlHosts>("/v2/operator/crawls/{crawl}/hosts", crawl),
         Route::query::<ListCrawledPages>(pages, Of::Path("host")),
     ];
     let service = Service::new("crawls")

@@ -165,7 +165,7 @@ impl Workload for Crawling {
         let mut stored = 0;
         for host in (0..HOSTS).map(host) {
             let list = ListCrawledPages { crawl: CRAWL, limit: PageLimit::MAX, cursor: None };
-            let pages = view.ask(&host, &list)?.pages;
+            let pages = view.ask(&host, &list)?.items;
             stored +=
                 pages.iter().filter(|it| it.outcome == Some(PageOutcome::Stored)).count() as u64;
         }

@@ -92,7 +92,7 @@ fn entity_of(preview: PreviewId) -> PreviewId {
 
 /// Gives a stored preview the address of its picture.
 fn shown(preview: PreviewId, stored: LinkPreview) -> LinkPreview {
-    let picture = stored.picture.is_some().then(|| format!("/v1/previews/{preview}/picture"));
+    let picture = stored.picture.is_some().then(|| format!("/v2/previews/{preview}/picture"));
     LinkPreview { picture, ..stored }
 }
 

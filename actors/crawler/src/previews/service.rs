@@ -12,11 +12,11 @@ const PICTURE_SECONDS: u32 = 24 * 60 * 60;
 /// Entity, setting and routes of previews.
 pub fn service() -> Service {
     let picture =
-        Route::content::<ShowPreviewPicture>("/v1/previews/{preview}/picture", "image/webp");
+        Route::content::<ShowPreviewPicture>("/v2/previews/{preview}/picture", "image/webp");
     Service::new("previews")
         .entity::<Preview>()
         .setting::<PreviewsEnabled>()
-        .route(Route::operation::<ShowPreview>(Method::Get, "/v1/previews").anyone())
-        .route(Route::operation::<FetchPreview>(Method::Post, "/v1/previews"))
+        .route(Route::operation::<ShowPreview>(Method::Get, "/v2/previews").anyone())
+        .route(Route::operation::<FetchPreview>(Method::Post, "/v2/previews"))
         .route(picture.anyone().cached(PICTURE_SECONDS))
 }

@@ -241,8 +241,7 @@ pub struct Revision {
     /// When the content was changed, as its client says. Nothing depends on it.
     pub modified_at: Time,
     /// When it was stored.
-    #[schemars(extend("x-v2" = "created_at"))]
-    pub stored_at: Time,
+    pub created_at: Time,
     /// Who stored it.
     pub author: UserId,
 }

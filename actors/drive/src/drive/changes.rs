@@ -63,6 +63,7 @@ pub struct ListDriveChanges {
 #[data(version = 2)]
 pub struct DriveChanges {
     /// At most as many as wanted.
+    #[serde(rename = "items")]
     pub changes: Vec<DriveChange>,
     /// Where to go on (`cursor`), now or later.
     pub next: ChangeCursor,

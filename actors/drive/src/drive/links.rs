@@ -106,7 +106,7 @@ pub struct ListDriveLinks {
 #[data]
 pub struct DriveLinks {
     /// At most 100.
-    pub links: Vec<DriveLink>,
+    pub items: Vec<DriveLink>,
 }
 
 /// Deletes a link of one's own: it stops working at once. A repeat changes nothing.
@@ -219,7 +219,7 @@ impl Answer<ListDriveLinks> for Drive {
         };
         let mut links: Vec<_> = links.map(show).collect();
         links.sort_by_key(|it| it.share.link);
-        Ok(DriveLinks { links })
+        Ok(DriveLinks { items: links })
     }
 }
 

@@ -48,6 +48,7 @@ pub struct ListDriveEntries {
 #[data(version = 2)]
 pub struct DriveEntries {
     /// At most as many as wanted.
+    #[serde(rename = "items")]
     pub entries: Vec<DriveEntry>,
     /// Where to go on (`cursor`), when there may be more.
     pub next: Option<DrivePath>,

@@ -7,6 +7,7 @@
 //! - `listing`, `changes`: queries of the tree and of its change log, with the live channel
 //! - `history`: cursors, also those of a lost history; `searchable`: names for search
 //! - `writing`, `attributes`, `revisions`, `trash`: commands
+//! - `file_revisions`: the list of revisions under `/files`
 //! - `guarded`, `locks`, `saving`: conditional changes, properties, locks and saves by renaming, for `WebDAV`
 //! - `closing`: removal of everything when the account is deleted
 //! - [`reconcile`]: what a device has to do to agree with the drive
@@ -20,6 +21,7 @@ mod blocks;
 mod changes;
 mod closing;
 mod content;
+mod file_revisions;
 mod guarded;
 mod history;
 mod links;

@@ -30,7 +30,7 @@ pub struct ListContentBlocks {
 #[data]
 pub struct ContentBlocks {
     /// At most as many as wanted.
-    pub blocks: Vec<ContentBlock>,
+    pub items: Vec<ContentBlock>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<u64>,
 }
@@ -87,7 +87,7 @@ impl Answer<ListContentBlocks> for Drive {
         collect(list.content, from..size, page_size(list.limit)?, &mut found, cx);
         let to = from + found.iter().map(|(_, it)| it.to - it.from).sum::<u64>();
         let blocks = found.into_iter().map(|it| it.0).collect();
-        Ok(ContentBlocks { blocks, next: Some(to).filter(|it| *it < size) })
+        Ok(ContentBlocks { items: blocks, next: Some(to).filter(|it| *it < size) })
     }
 }
 

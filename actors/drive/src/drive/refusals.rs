@@ -29,7 +29,7 @@ refusals! {
         CursorExpired => 410 "drive_cursor_expired" "The changes since this cursor are not kept; list the folder again.",
         BlocksMissing => 409 "drive_blocks_missing" "The drive lacks some of the content; send the missing blocks and lists.",
         BlocksLate => 503 "drive_blocks_late" "The drive has not taken the blocks in time; send them again.",
-        Limit => 422 "drive_page_size" "A page has 1 to {LISTED_MAX} items.",
+        Limit => 422 "invalid_input" "A page has 1 to {LISTED_MAX} items.",
         List => 422 "drive_list" "A list has 1 to {LIST_HASHES_MAX} hashes, all but the last of {BLOCK_BYTES_MIN} bytes or more, and {FILE_BYTES_MAX} bytes at most.",
         Batch { most: u64 } => 422 "drive_batch_size" "There are too many items; send at most {most} at once.",
         Member => 422 "drive_member" "A member is a viewer or an editor, and not the owner; a folder has at most {MEMBERS_MAX}.",

@@ -63,7 +63,7 @@ pub struct ListDriveRevisions {
 #[data]
 pub struct DriveRevisions {
     /// The current one first, at most 100.
-    pub revisions: Vec<Revision>,
+    pub items: Vec<Revision>,
 }
 
 /// Asks for a file as it is, or as it was.
@@ -173,7 +173,7 @@ impl Drive {
     fn thin(&mut self, entry: EntryId, cx: &mut Cx<'_>) -> bool {
         let all = rows_of::<Revisions>(entry, REVISIONS_MAX + 1, cx);
         let expired =
-            expired(&all.iter().map(|it| it.1.file.stored_at).collect::<Vec<_>>(), cx.now());
+            expired(&all.iter().map(|it| it.1.file.created_at).collect::<Vec<_>>(), cx.now());
         for at in &expired {
             cx.remove::<Revisions>(&(entry, all[*at].0));
             self.release(all[*at].1.file.content, cx);
@@ -228,9 +228,9 @@ fn revise(
     Written { content, modified_at, .. }: Written,
     cx: &mut Cx<'_>,
 ) -> Result<Revision, DriveError> {
-    let (size, stored_at) = (refer(content, cx)?, cx.now());
-    let (revision, modified_at) = (RevisionId(cx.id()), modified_at.unwrap_or(stored_at));
-    Ok(Revision { revision, content, size, modified_at, stored_at, author: scope.user })
+    let (size, created_at) = (refer(content, cx)?, cx.now());
+    let (revision, modified_at) = (RevisionId(cx.id()), modified_at.unwrap_or(created_at));
+    Ok(Revision { revision, content, size, modified_at, created_at, author: scope.user })
 }
 
 /// The rule: which revisions go, given the times at which they were stored, the oldest first.
@@ -276,7 +276,7 @@ impl Handle<RestoreDriveRevision> for Drive {
 impl Answer<ListDriveRevisions> for Drive {
     fn answer(&self, list: ListDriveRevisions, cx: &Cx<'_>) -> Result<DriveRevisions, DriveError> {
         let scope = Scope::open(list.share, Role::Viewer, cx)?;
-        Ok(DriveRevisions { revisions: readable(&scope, &scope.find(&list.path, cx)?, cx)? })
+        Ok(DriveRevisions { items: readable(&scope, &scope.find(&list.path, cx)?, cx)? })
     }
 }
 

@@ -78,7 +78,7 @@ pub(super) fn document(
     let members = entry.shares.iter().map(|it| Readers::MembersOf(it.0));
     Some(Document {
         kind: "drive",
-        at: entry.file.map_or(id.0.time(), |it| it.stored_at),
+        at: entry.file.map_or(id.0.time(), |it| it.created_at),
         author: Some(owner.0),
         audience: Some(members.chain([Readers::Account(owner.0)]).collect()),
         text: entry.name,

@@ -21,6 +21,7 @@ use crate::drive::api::{
     UnshareDriveFolder, open_drive,
 };
 use crate::drive::changes::DriveChannel;
+use crate::drive::file_revisions::ListFileRevisions;
 use crate::drive::links::{CreateDriveLink, UnlockDriveLink};
 use crate::drive::searchable::document;
 use crate::drive::sharing::{LeaveDriveShare, ListDriveShares};
@@ -29,11 +30,10 @@ use crate::drive::state::{Drive, Entries};
 /// Entity, subscriptions, routes and channel of the drive.
 pub fn service() -> Service {
     use Method::{Delete, Get, Post, Put};
-    let (me, entry, members) = (Of::Caller, "/v1/drive/entry", "/v1/drive/members");
-    let mut missing = Route::query::<FindMissingBlocks>("/v1/drive/blocks/missing", me);
+    let (me, entry, members) = (Of::Caller, "/v2/drive/entry", "/v2/drive/members");
+    let mut missing = Route::query::<FindMissingBlocks>("/v2/drive/blocks/missing", me);
     missing.method = Post;
-    let mut revisions = Route::operation::<ListDriveRevisions>(Get, "/files/list_revisions");
-    revisions.name = "ListFileRevisions";
+    let revisions = Route::operation::<ListFileRevisions>(Get, "/files/list_revisions");
     Service::new("drive")
         .entity::<Drive>()
         .searchable(Searchable::rows::<Drives, Entries>(document))
@@ -41,34 +41,34 @@ pub fn service() -> Service {
         .on(|it: &AccountClosed| vec![(DriveId(it.user), CloseDrive { is_last: false })])
         .route(Route::operation::<ReadDriveEntry>(Get, entry).anyone())
         .route(Route::operation::<DeleteDriveEntry>(Delete, entry))
-        .route(Route::operation::<ListDriveEntries>(Get, "/v1/drive/entries").anyone())
-        .route(Route::operation::<CreateDriveFolder>(Post, "/v1/drive/folders"))
-        .route(Route::operation::<MoveDriveEntry>(Post, "/v1/drive/moves"))
-        .route(Route::operation::<ListDriveRevisions>(Get, "/v1/drive/revisions"))
+        .route(Route::operation::<ListDriveEntries>(Get, "/v2/drive/entries").anyone())
+        .route(Route::operation::<CreateDriveFolder>(Post, "/v2/drive/folders"))
+        .route(Route::operation::<MoveDriveEntry>(Post, "/v2/drive/moves"))
+        .route(Route::operation::<ListDriveRevisions>(Get, "/v2/drive/revisions"))
         .route(revisions)
-        .route(Route::operation::<RestoreDriveRevision>(Post, "/v1/drive/revisions"))
-        .route(Route::query::<ListDriveTrash>("/v1/drive/trash", me))
-        .route(Route::command::<EmptyDriveTrash>(Delete, "/v1/drive/trash", me))
-        .route(Route::command::<PurgeDriveTrash>(Delete, "/v1/drive/trash/{item}", me))
-        .route(Route::command::<RestoreDriveTrash>(Post, "/v1/drive/trash/{item}/restore", me))
-        .route(Route::query::<ListContentBlocks>("/v1/drive/blocks", me))
+        .route(Route::operation::<RestoreDriveRevision>(Post, "/v2/drive/revisions"))
+        .route(Route::query::<ListDriveTrash>("/v2/drive/trash", me))
+        .route(Route::command::<EmptyDriveTrash>(Delete, "/v2/drive/trash", me))
+        .route(Route::command::<PurgeDriveTrash>(Delete, "/v2/drive/trash/{item}", me))
+        .route(Route::command::<RestoreDriveTrash>(Post, "/v2/drive/trash/{item}/restore", me))
+        .route(Route::query::<ListContentBlocks>("/v2/drive/blocks", me))
         .route(missing)
-        .route(Route::command::<AddDriveLists>(Post, "/v1/drive/lists", me))
-        .route(Route::operation::<CommitDriveFiles>(Post, "/v1/drive/commits"))
-        .route(Route::operation::<SetDriveAttributes>(Post, "/v1/drive/attributes"))
-        .route(Route::operation::<CheckDriveHistory>(Get, "/v1/drive/history"))
+        .route(Route::command::<AddDriveLists>(Post, "/v2/drive/lists", me))
+        .route(Route::operation::<CommitDriveFiles>(Post, "/v2/drive/commits"))
+        .route(Route::operation::<SetDriveAttributes>(Post, "/v2/drive/attributes"))
+        .route(Route::operation::<CheckDriveHistory>(Get, "/v2/drive/history"))
         .route(Route::query::<ListDriveMembers>(members, me))
         .route(Route::operation::<ShareDriveFolder>(Put, members))
         .route(Route::command::<UnshareDriveFolder>(Delete, members, me))
-        .route(Route::operation::<ListDriveShares>(Get, "/v1/drive/shares"))
-        .route(Route::operation::<LeaveDriveShare>(Delete, "/v1/drive/shares/{share}"))
-        .route(Route::query::<ListDriveLinks>("/v1/drive/links", me))
-        .route(Route::operation::<CreateDriveLink>(Post, "/v1/drive/links").creates())
-        .route(Route::command::<DeleteDriveLink>(Delete, "/v1/drive/links/{share}", me))
-        .route(Route::operation::<ListDrivePins>(Get, "/v1/drive/pins"))
-        .route(Route::operation::<PinDriveFiles>(Post, "/v1/drive/pins"))
-        .route(Route::command::<DeleteDrivePin>(Delete, "/v1/drive/pins/{pin}", me))
-        .route(Route::operation::<UnlockDriveLink>(Post, "/v1/drive/unlock").anyone())
+        .route(Route::operation::<ListDriveShares>(Get, "/v2/drive/shares"))
+        .route(Route::operation::<LeaveDriveShare>(Delete, "/v2/drive/shares/{share}"))
+        .route(Route::query::<ListDriveLinks>("/v2/drive/links", me))
+        .route(Route::operation::<CreateDriveLink>(Post, "/v2/drive/links").creates())
+        .route(Route::command::<DeleteDriveLink>(Delete, "/v2/drive/links/{share}", me))
+        .route(Route::operation::<ListDrivePins>(Get, "/v2/drive/pins"))
+        .route(Route::operation::<PinDriveFiles>(Post, "/v2/drive/pins"))
+        .route(Route::command::<DeleteDrivePin>(Delete, "/v2/drive/pins/{pin}", me))
+        .route(Route::operation::<UnlockDriveLink>(Post, "/v2/drive/unlock").anyone())
         .channel::<DriveChannel>()
 }
 

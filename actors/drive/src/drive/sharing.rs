@@ -104,7 +104,7 @@ pub struct ListDriveMembers {
 #[data]
 pub struct DriveMembers {
     /// At most 100.
-    pub members: Vec<DriveMember>,
+    pub items: Vec<DriveMember>,
 }
 
 /// A member of a folder.
@@ -164,7 +164,7 @@ pub struct SharedFolder {
 #[data]
 pub(super) struct SharedFolders {
     /// At most as many as wanted.
-    shares: Vec<SharedFolder>,
+    items: Vec<SharedFolder>,
     /// Where to go on (`cursor`), when there are more.
     next: Option<EntryId>,
 }
@@ -224,7 +224,7 @@ impl Operation for ListDriveShares {
                 cx.ask_many(shown.map(|(share, _)| (DriveId(share.owner), ReadShare { share })))?;
             Ok((found.into_iter().flatten().collect(), next))
         })?;
-        Ok(SharedFolders { shares, next })
+        Ok(SharedFolders { items: shares, next })
     }
 }
 
@@ -293,7 +293,7 @@ impl Answer<ListDriveMembers> for Drive {
         let entry = Scope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
         let members = rows_of::<Members>(entry, MEMBERS_MAX, cx).into_iter();
         let members = members.map(|(user, it)| DriveMember { user: UserId(user), role: it.role });
-        Ok(DriveMembers { members: members.collect() })
+        Ok(DriveMembers { items: members.collect() })
     }
 }
 

@@ -280,6 +280,7 @@ pub struct ListFiles {
 #[data]
 pub struct FileList {
     /// At most as many as were wanted.
+    #[serde(rename = "items")]
     pub files: Vec<FileView>,
     /// The cursor of the next page, if there is one.
     pub next: Option<FileId>,
@@ -304,7 +305,7 @@ pub struct FileView {
     pub reason: Option<String>,
     /// What it shows, if it is a picture.
     pub picture: Option<Picture>,
-    /// Whether it is a video: `/v1/videos/{file}` says how far that is.
+    /// Whether it is a video: `/v2/videos/{file}` says how far that is.
     pub is_video: bool,
     /// The text for those who cannot see it, at most 1,500 characters.
     pub description: Option<String>,

@@ -1,7 +1,7 @@
-//! Operations that change the profile of the caller. They are here because they check its pictures, which are files.
+//! Operation that changes the profile of the caller. It is here because it checks its pictures, which are files.
 
 use base::accounts::api::{
-    PatchProfile, ProfileError, PutProfile, PutProfileError, ReadProfile, UserId, UserProfile,
+    PatchProfile, ProfileError, PutProfileError, ReadProfile, UserId, UserProfile,
 };
 use base::version::{check_supported, versioned};
 use entity::export::schemars::JsonSchema;
@@ -9,49 +9,23 @@ use entity::{Id, Method, Operating, Operation, ProblemClass, Refusal, Route, Sto
 
 use crate::media::api::{FileId, LibraryId, ReadFile, UnknownFileError};
 
-/// [`PutProfile`], after a check that the avatar is a picture of the caller.
-#[data]
-#[serde(transparent)]
-struct EditProfile(PutProfile);
-
-/// [`PatchProfile`], after that check of the avatar and the banner.
+/// [`PatchProfile`], after a check that avatar and banner are pictures of the caller.
 #[data]
 #[serde(transparent)]
 struct AmendProfile(PatchProfile);
 
 /// The route that clients know as `PatchProfile` of accounts.
-pub(super) fn patch_route() -> Route {
-    let mut route = Route::operation::<AmendProfile>(Method::Patch, "/v1/me/profile");
+pub(super) fn route() -> Route {
+    let mut route = Route::operation::<AmendProfile>(Method::Patch, "/v2/me/profile");
     (route.service, route.fields) = ("accounts", PatchProfile::json_schema);
     versioned(route).named("PatchProfile")
-}
-
-/// The route, which clients know as `PutProfile` of accounts.
-pub(super) fn route() -> Route {
-    let mut route = Route::operation::<EditProfile>(Method::Put, "/v1/me/profile");
-    (route.name, route.service, route.fields) = ("PutProfile", "accounts", PutProfile::json_schema);
-    route.deprecated("PATCH /v1/me/profile")
-}
-
-impl Operation for EditProfile {
-    type Reply = ();
-
-    fn problems() -> Vec<ProblemClass> {
-        [PutProfileError::PROBLEMS, ProfileError::PROBLEMS, UnknownFileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let user = UserId(cx.account()?);
-        check_picture(user, self.0.avatar, |it| it.avatar, cx)?;
-        Ok(cx.call(&user, &self.0)??)
-    }
 }
 
 impl Operation for AmendProfile {
     type Reply = UserProfile;
 
     fn problems() -> Vec<ProblemClass> {
-        EditProfile::problems()
+        [PutProfileError::PROBLEMS, ProfileError::PROBLEMS, UnknownFileError::PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {

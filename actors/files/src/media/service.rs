@@ -17,7 +17,7 @@ use crate::media::{Files, Library, edit_profile};
 
 /// Entity, events, subscription, routes of uploaded files.
 pub fn service() -> Service {
-    let (one, me) = ("/v1/me/files/{file}", Of::Caller);
+    let (one, me) = ("/v2/me/files/{file}", Of::Caller);
     Service::new("media")
         .needs("accounts")
         .entity::<Library>()
@@ -29,8 +29,7 @@ pub fn service() -> Service {
         .publishes::<FileDeleted>()
         .on(|it: &AccountClosed| vec![(LibraryId(it.user), DeleteAllFiles { is_last: false })])
         .route(edit_profile::route())
-        .route(edit_profile::patch_route())
-        .route(Route::query::<ListFiles>("/v1/me/files", me))
+        .route(Route::query::<ListFiles>("/v2/me/files", me))
         .route(Route::query::<ReadFile>(one, me))
         .route(Route::command::<DescribeFile>(Method::Put, one, me))
         .route(Route::command::<DeleteFile>(Method::Delete, one, me))

@@ -137,7 +137,7 @@ pub struct ListKeys {}
 #[data]
 pub struct AccessKeyList {
     /// The oldest first, at most 50.
-    pub access_keys: Vec<AccessKeyView>,
+    pub items: Vec<AccessKeyView>,
 }
 
 /// An access key.

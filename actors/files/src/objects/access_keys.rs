@@ -59,6 +59,6 @@ impl Answer<ListKeys> for Storage {
             AccessKeyView { access_key_id, label, is_read_only, bucket, created_at }
         };
         let access_keys = view.scan_all::<AccessKeys>(ACCESS_KEYS_MAX);
-        Ok(AccessKeyList { access_keys: access_keys.into_iter().map(show).collect() })
+        Ok(AccessKeyList { items: access_keys.into_iter().map(show).collect() })
     }
 }

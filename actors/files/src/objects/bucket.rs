@@ -87,6 +87,7 @@ pub struct ListBuckets {}
 #[data]
 pub struct BucketList {
     /// At most 100.
+    #[serde(rename = "items")]
     pub buckets: Vec<BucketView>,
 }
 

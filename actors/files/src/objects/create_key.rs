@@ -55,7 +55,7 @@ impl Operation for CreateAccessKey {
         let add = AddKey { secret: secret.clone(), label, is_read_only, bucket };
         let number = cx.call(&StorageId(owner), &add)??.number;
         let access_key_id = AccessKeyId { owner, number };
-        let all = cx.ask(&StorageId(owner), &ListKeys {})??.access_keys;
+        let all = cx.ask(&StorageId(owner), &ListKeys {})??.items;
         let created_at = match all.iter().find(|it| it.access_key_id == access_key_id) {
             Some(key) => key.created_at,
             // A repeat may come after the key was deleted.

@@ -38,7 +38,7 @@ refusals! {
     /// Why an option of a bucket is not set.
     pub SetOptionError {
         Unknown => 404 "bucket_unknown" "You have no such bucket.",
-        // Only in stored replies.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "This option works once the upgrade of the cluster is finalized; operators do that with `roost finalize`.",
     }
 

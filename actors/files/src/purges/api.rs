@@ -58,15 +58,14 @@ pub struct ListPurges {}
 #[data]
 pub struct PurgeList {
     /// At most [`LISTED_MAX`], the latest first.
-    pub purges: Vec<Purge>,
+    pub items: Vec<Purge>,
 }
 
 /// A purge that was ordered.
 #[data]
 pub struct Purge {
     /// When.
-    #[schemars(extend("x-v2" = "created_at"))]
-    pub ordered_at: Time,
+    pub created_at: Time,
     /// What is dropped.
     pub target: Target,
 }

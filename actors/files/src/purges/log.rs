@@ -31,7 +31,7 @@ impl Stream for Purges {
 impl Handle<OrderPurge> for PurgeLog {
     fn handle(&mut self, order: OrderPurge, cx: &mut Context<'_, Self>) -> Result<(), PurgeError> {
         let target = order.target()?;
-        cx.append::<Purges>(&Purge { ordered_at: cx.now(), target });
+        cx.append::<Purges>(&Purge { created_at: cx.now(), target });
         Ok(())
     }
 }
@@ -39,7 +39,7 @@ impl Handle<OrderPurge> for PurgeLog {
 impl Answer<ListPurges> for PurgeLog {
     fn answer(&self, _: ListPurges, view: &Context<'_, Self>) -> Result<PurgeList, Never> {
         let purges = view.read_back::<Purges>(Offset(u64::MAX), LISTED_MAX);
-        Ok(PurgeList { purges: purges.into_iter().map(|(_, purge)| purge).collect() })
+        Ok(PurgeList { items: purges.into_iter().map(|(_, purge)| purge).collect() })
     }
 }
 

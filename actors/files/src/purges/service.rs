@@ -10,7 +10,7 @@ use crate::purges::api::{ListPurges, OrderPurge, PurgeLogId};
 /// Entity and routes of purges.
 pub fn service() -> Service {
     let cache = Permission::of("cache").sampled().naming(&["url", "tag", "all"]);
-    let (path, log) = ("/v1/operator/purges", Of::Only("0"));
+    let (path, log) = ("/v2/operator/purges", Of::Only("0"));
     Service::new("purges")
         .entity::<PurgeLog>()
         .on(|it: &FileDeleted| vec![(PurgeLogId::ONLY, OrderPurge::tag(cache_tag(it.file)))])

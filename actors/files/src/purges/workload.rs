@@ -47,7 +47,7 @@ impl Workload for Purging {
     }
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
-        let listed = view.ask(&PurgeLogId::ONLY, &ListPurges {})?.purges;
+        let listed = view.ask(&PurgeLogId::ONLY, &ListPurges {})?.items;
         // Deleted files are purged too. In a full list, each such purge may have displaced one of ours.
         let is_own = |it: &Target| matches!(it, Target::Tag(tag) if self.purges.contains_key(tag));
         let others = listed.iter().filter(|it| !is_own(&it.target)).count();

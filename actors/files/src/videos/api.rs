@@ -312,6 +312,7 @@ pub struct ListTasks {}
 #[data]
 pub struct TaskList {
     /// At most 2,000.
+    #[serde(rename = "items")]
     pub tasks: Vec<TaskView>,
 }
 

@@ -19,7 +19,7 @@ use crate::videos::watcher::Watcher;
 pub fn service() -> Service {
     let jobs = Permission::of("jobs");
     let video = Of::Path("video");
-    let position = "/v1/videos/{video}/position";
+    let position = "/v2/videos/{video}/position";
     Service::new("videos")
         .entity::<Video>()
         .entity::<Watcher>()
@@ -29,16 +29,16 @@ pub fn service() -> Service {
         .on(|it: &VideoUploaded| vec![(VideoId(it.file), StartVideo { owner: it.owner })])
         .on(|it: &FileDeleted| vec![(VideoId(it.file), DeleteVideo {})])
         .on(|it: &AccountClosed| vec![(WatcherId(it.user), ForgetPositions { is_last: false })])
-        .route(Route::query::<ListTasks>("/v1/videos/{video}/tasks", video).anyone().scope(jobs))
-        .route(Route::command::<CountView>(Method::Post, "/v1/videos/{video}/views", video))
+        .route(Route::query::<ListTasks>("/v2/videos/{video}/tasks", video).anyone().scope(jobs))
+        .route(Route::command::<CountView>(Method::Post, "/v2/videos/{video}/views", video))
         .route(Route::command::<NotePosition>(Method::Put, position, Of::Caller))
         .route(
-            Route::command::<RetryVideo>(Method::Post, "/v1/videos/{video}/retry", video)
+            Route::command::<RetryVideo>(Method::Post, "/v2/videos/{video}/retry", video)
                 .anyone()
                 .scope(jobs),
         )
         .route(
-            Route::command::<CancelVideo>(Method::Post, "/v1/videos/{video}/cancel", video)
+            Route::command::<CancelVideo>(Method::Post, "/v2/videos/{video}/cancel", video)
                 .anyone()
                 .scope(jobs),
         )

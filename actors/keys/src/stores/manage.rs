@@ -70,7 +70,7 @@ pub struct StoreView {
 #[data]
 pub struct StoreList {
     /// At most 50.
-    pub stores: Vec<StoreView>,
+    pub items: Vec<StoreView>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<StoreName>,
 }
@@ -111,7 +111,7 @@ pub struct ListStoreKeys {
 #[data]
 pub struct StoreKeyList {
     /// The oldest first, at most 50.
-    pub access_keys: Vec<StoreKeyView>,
+    pub items: Vec<StoreKeyView>,
 }
 
 impl Operation for CreateStore {
@@ -177,7 +177,7 @@ impl Operation for ListStores {
         let mut stores = cx.ask(&CATALOG, &page)??.0;
         let next = stores.get(limit).map(|it| it.0.clone());
         stores.truncate(limit);
-        Ok(StoreList { stores: views(cx, stores)?, next })
+        Ok(StoreList { items: views(cx, stores)?, next })
     }
 }
 
@@ -206,7 +206,7 @@ impl Operation for ListStoreKeys {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<StoreKeyList, Stop> {
         let store = cx.ask(&CATALOG, &FindStore(self.store.clone()))??;
-        Ok(StoreKeyList { access_keys: store.access_keys.into_iter().map(|it| it.view).collect() })
+        Ok(StoreKeyList { items: store.access_keys.into_iter().map(|it| it.view).collect() })
     }
 }
 

@@ -19,7 +19,7 @@ refusals! {
         Memory => 422 "store_memory" "Give a volatile store {MEMORY_BYTES_MIN} to {MEMORY_BYTES_MAX} bytes of memory; a durable one takes neither memory_bytes_max nor eviction.",
         Exists => 409 "store_exists" "There is a store of this name already.",
         Count => 409 "store_count" "There are {STORES_MAX} stores already; delete one first.",
-        // Only stored replies have it.
+        #[retired]
         Upgrade => 409 "store_upgrade_pending" "The cluster was being upgraded; send a new request.",
     }
 
@@ -50,7 +50,7 @@ refusals! {
         Writes => 409 "store_batch_writes" "The batch has to change something; send it as a command.",
         Locked { unit: u32 } => 409 "store_key_locked" "Unit {unit} needs a key that a transaction has locked; try again.",
         ChunkLost { unit: u32 } => 409 "store_chunk_lost" "A chunk of unit {unit} is gone; try again.",
-        // Only stored replies have it.
+        #[retired]
         TooLarge { unit: u32 } => 413 "store_unit_too_large" "Unit {unit} writes or replies too much.",
         TooSlow { unit: u32 } => 413 "store_unit_too_slow" "Unit {unit} reads or computes too much.",
         ScriptMemory { unit: u32 } => 413 "store_script_memory" "A script of unit {unit} takes too much memory.",

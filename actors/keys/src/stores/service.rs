@@ -17,8 +17,8 @@ const CATALOG: Of = Of::Only("00000000000000000000000001");
 
 /// Entities and routes of stores.
 pub fn service() -> Service {
-    let (all, one) = ("/v1/stores", "/v1/stores/{store}");
-    let (keys, key) = ("/v1/stores/{store}/access-keys", "/v1/stores/{store}/access-keys/{id}");
+    let (all, one) = ("/v2/stores", "/v2/stores/{store}");
+    let (keys, key) = ("/v2/stores/{store}/access-keys", "/v2/stores/{store}/access-keys/{id}");
     let of_operators = [
         Route::operation::<CreateStore>(Method::Post, all).creates(),
         Route::operation::<ListStores>(Method::Get, all),
@@ -33,14 +33,14 @@ pub fn service() -> Service {
         .creates()
         .scope(Permission::ALL.naming(&["id", "label", "is_read_only"]).creating_independent_key());
 
-    let (key, lease) = ("/v1/stores/{store}/keys/{key}", "/v1/stores/{store}/leases/{key}");
+    let (key, lease) = ("/v2/stores/{store}/keys/{key}", "/v2/stores/{store}/leases/{key}");
     let of_clients = [
-        Route::operation::<ListEntries>(Method::Get, "/v1/stores/{store}/keys"),
+        Route::operation::<ListEntries>(Method::Get, "/v2/stores/{store}/keys"),
         Route::operation::<GetKey>(Method::Get, key),
         Route::operation::<PutKey>(Method::Put, key),
         Route::operation::<DeleteEntry>(Method::Delete, key),
-        Route::operation::<WatchKeys>(Method::Get, "/v1/stores/{store}/watch"),
-        Route::operation::<Transact>(Method::Post, "/v1/stores/{store}/transactions"),
+        Route::operation::<WatchKeys>(Method::Get, "/v2/stores/{store}/watch"),
+        Route::operation::<Transact>(Method::Post, "/v2/stores/{store}/transactions"),
         Route::operation::<AcquireLease>(Method::Post, lease),
         Route::operation::<RenewLease>(Method::Put, lease),
         Route::operation::<ReleaseLease>(Method::Delete, lease),

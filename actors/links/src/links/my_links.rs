@@ -25,7 +25,7 @@ pub struct MyLinks {
 #[data]
 pub struct LinkPage {
     /// At most as many as were wanted.
-    pub links: Vec<LinkView>,
+    pub items: Vec<LinkView>,
     /// The cursor of the next page, if there is one.
     pub next: Option<Id>,
 }
@@ -61,7 +61,7 @@ impl Operation for MyLinks {
         let list = cx.ask(&owner, &asked)??;
         let links = cx.ask_many(list.codes.into_iter().map(|code| (code, ReadLink {})))?;
         // One that was deleted a moment ago is not there any more.
-        Ok(LinkPage { links: links.into_iter().flatten().collect(), next: list.next })
+        Ok(LinkPage { items: links.into_iter().flatten().collect(), next: list.next })
     }
 }
 

@@ -15,7 +15,7 @@ use crate::links::{Link, Owner};
 
 /// Entities, subscriptions, routes of links.
 pub fn service() -> Service {
-    let (one, code) = ("/v1/me/links/{code}", Of::Path("code"));
+    let (one, code) = ("/v2/me/links/{code}", Of::Path("code"));
     let follow = Route::redirect::<FollowLink>(PATH).anyone();
     Service::new("links")
         .needs("accounts")
@@ -24,16 +24,16 @@ pub fn service() -> Service {
         .publishes::<LinkVisited>()
         .on(|it: &AccountClosed| vec![(LinkOwnerId(it.user), AbandonAll { is_last: false })])
         .route(follow.header("user-agent", "agent").header("referer", "referrer"))
-        .route(Route::operation::<Shorten>(Method::Post, "/v1/me/links").creates())
-        .route(Route::operation::<ShortenMany>(Method::Post, "/v1/me/links/batch").creates())
-        .route(Route::operation::<MyLinks>(Method::Get, "/v1/me/links"))
+        .route(Route::operation::<Shorten>(Method::Post, "/v2/me/links").creates())
+        .route(Route::operation::<ShortenMany>(Method::Post, "/v2/me/links/batch").creates())
+        .route(Route::operation::<MyLinks>(Method::Get, "/v2/me/links"))
         .route(Route::query::<ReadLink>(one, code))
         .route(Route::operation::<ChangeLink>(Method::Put, one))
         .route(Route::command::<DeleteLink>(Method::Delete, one, code))
         .route(
-            Route::content::<DrawLink>("/v1/links/{code}/qr", "image/svg+xml")
+            Route::content::<DrawLink>("/v2/links/{code}/qr", "image/svg+xml")
                 .anyone()
                 .header("host", "host"),
         )
-        .route(Route::query::<ReadStatistics>("/v1/me/links/{code}/visits", code))
+        .route(Route::query::<ReadStatistics>("/v2/me/links/{code}/visits", code))
 }

@@ -119,7 +119,7 @@ pub struct MyLists {}
 #[data]
 pub struct ListOverview {
     /// The oldest first, at most [`LISTS_MAX`].
-    pub lists: Vec<ListView>,
+    pub items: Vec<ListView>,
 }
 
 /// A list.

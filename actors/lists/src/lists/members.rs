@@ -46,7 +46,7 @@ pub struct ListMembers {
 #[data]
 pub struct ListMembersPage {
     /// In the order of their ids, at most as many as wanted. Suspended and deleted accounts are not among them.
-    pub users: Vec<ListMember>,
+    pub items: Vec<ListMember>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<UserId>,
 }
@@ -82,7 +82,7 @@ impl Operation for ShowLists {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ListOverview, Stop> {
         let owner = ListOwnerId(UserId(cx.account()?));
-        let mut lists = cx.ask(&owner, &MyLists {})??.lists;
+        let mut lists = cx.ask(&owner, &MyLists {})??.items;
         let members = cx.ask_many(lists.iter().map(|it| (owner, AllMembers { list: it.list })))?;
         let users: BTreeSet<_> = members.iter().flatten().flat_map(|it| &it.users).collect();
         let users: Vec<UserId> = users.into_iter().take(CHECKED_MAX).copied().collect();
@@ -95,7 +95,7 @@ impl Operation for ShowLists {
             let listed = found.iter().flat_map(|it| &it.users);
             list.members = listed.map(|it| u32::from(!absent.contains(it))).sum();
         }
-        Ok(ListOverview { lists })
+        Ok(ListOverview { items: lists })
     }
 }
 
@@ -134,7 +134,7 @@ impl Operation for ListMembers {
         let profiles = cx.ask_many_recent(profiles)?.into_iter();
         let users = page.members.iter().zip(profiles);
         let users = users.filter_map(|(member, it)| Some(ListMember::new(*member, it.ok()?)));
-        Ok(ListMembersPage { users: users.collect(), next: page.next })
+        Ok(ListMembersPage { items: users.collect(), next: page.next })
     }
 }
 

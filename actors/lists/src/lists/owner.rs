@@ -147,7 +147,7 @@ impl Answer<MyLists> for ListOwner {
             ListView { list, name, members, created_at }
         };
         let lists = view.scan_all::<Lists>(LISTS_MAX);
-        Ok(ListOverview { lists: lists.into_iter().map(shown).collect() })
+        Ok(ListOverview { items: lists.into_iter().map(shown).collect() })
     }
 }
 

@@ -13,20 +13,20 @@ use crate::lists::new_list::NewList;
 
 /// Entities, subscriptions, routes of lists.
 pub fn service() -> Service {
-    const LIST: &str = "/v1/me/lists/{list}";
-    const MEMBER: &str = "/v1/me/lists/{list}/members/{user}";
+    const LIST: &str = "/v2/me/lists/{list}";
+    const MEMBER: &str = "/v2/me/lists/{list}/members/{user}";
     Service::new("lists")
         .entity::<ListOwner>()
         .on(|it: &AccountClosed| vec![(ListOwnerId(it.user), DeleteAllLists { is_last: false })])
         .on(blocked)
-        .route(Route::operation::<ShowLists>(Method::Get, "/v1/me/lists").named("MyLists"))
+        .route(Route::operation::<ShowLists>(Method::Get, "/v2/me/lists").named("MyLists"))
         .route(
-            Route::operation::<NewList>(Method::Post, "/v1/me/lists").named("CreateList").creates(),
+            Route::operation::<NewList>(Method::Post, "/v2/me/lists").named("CreateList").creates(),
         )
         .route(Route::command::<RenameList>(Method::Put, LIST, Of::Caller))
         .route(Route::command::<DeleteList>(Method::Delete, LIST, Of::Caller))
-        .route(Route::operation::<ListFeed>(Method::Get, "/v1/me/lists/{list}/feed"))
-        .route(Route::operation::<ListMembers>(Method::Get, "/v1/me/lists/{list}/members"))
+        .route(Route::operation::<ListFeed>(Method::Get, "/v2/me/lists/{list}/feed"))
+        .route(Route::operation::<ListMembers>(Method::Get, "/v2/me/lists/{list}/members"))
         .route(Route::operation::<AddToList>(Method::Put, MEMBER))
         .route(Route::command::<RemoveMember>(Method::Delete, MEMBER, Of::Caller))
 }

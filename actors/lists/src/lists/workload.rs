@@ -99,7 +99,7 @@ impl Listing {
         view: &mut View<'_>,
     ) -> Result<(), String> {
         let owner = self.lists[&list];
-        let lists = view.ask(&owner, &MyLists {})?.lists;
+        let lists = view.ask(&owner, &MyLists {})?.items;
         let found = lists.into_iter().find(|it| it.list == list);
         let found = found.ok_or_else(|| format!("{list} is lost"))?;
         let members: BTreeSet<_> =

@@ -277,7 +277,7 @@ pub struct ListSiteInvitations {
 #[data]
 pub struct SiteInvitationPage {
     /// At most as many as wanted.
-    pub invitations: Vec<SiteInvitation>,
+    pub items: Vec<SiteInvitation>,
     /// The cursor of the next page, if there is one.
     pub next: Option<InvitationCode>,
 }

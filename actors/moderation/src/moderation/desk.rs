@@ -95,8 +95,8 @@ impl Actor {
         note: String,
         cx: &mut Cx<'_>,
     ) {
-        let (id, at, moderator) = (cx.id(), cx.now(), self.moderator());
-        cx.put::<Log>(&id, &ModerationEntry { id, at, moderator, change, user, note });
+        let (id, created_at, moderator) = (cx.id(), cx.now(), self.moderator());
+        cx.put::<Log>(&id, &ModerationEntry { id, created_at, moderator, change, user, note });
     }
 }
 

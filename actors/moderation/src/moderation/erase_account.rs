@@ -21,7 +21,7 @@ struct EraseAccount {
 /// The route, which clients find among those of accounts.
 pub(super) fn erasure_route() -> Route {
     let mut route =
-        Route::operation::<EraseAccount>(Method::Delete, "/v1/operator/accounts/{handle}");
+        Route::operation::<EraseAccount>(Method::Delete, "/v2/operator/accounts/{handle}");
     route.service = "accounts";
     route.scope(Permission::of("accounts"))
 }

@@ -235,7 +235,7 @@ struct WatchAllowedVideo(WatchVideo);
 
 /// The route that clients know as `SignPicture` of media.
 pub(super) fn picture_route() -> Route {
-    let path = "/v1/users/{user}/files/{file}/address";
+    let path = "/v2/users/{user}/files/{file}/address";
     let mut route = Route::operation::<SignAllowedPicture>(Method::Get, path);
     (route.name, route.service, route.fields) = ("SignPicture", "media", SignPicture::json_schema);
     route
@@ -243,7 +243,7 @@ pub(super) fn picture_route() -> Route {
 
 /// The route that clients know as `WatchVideo` of videos.
 pub(super) fn video_route() -> Route {
-    let mut route = Route::operation::<WatchAllowedVideo>(Method::Get, "/v1/videos/{video}");
+    let mut route = Route::operation::<WatchAllowedVideo>(Method::Get, "/v2/videos/{video}");
     (route.name, route.service, route.fields) = ("WatchVideo", "videos", WatchVideo::json_schema);
     route.anyone()
 }

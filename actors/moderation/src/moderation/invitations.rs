@@ -124,7 +124,7 @@ impl Answer<ListSiteInvitations> for Desk {
         let (before, limit) =
             (asked.cursor.unwrap_or(InvitationCode(Id::MAX)), asked.limit.items());
         let (rows, next) = page(cx.scan_back::<Invitations>(&before, limit + 1), limit);
-        Ok(SiteInvitationPage { invitations: rows.into_iter().map(|it| it.1).collect(), next })
+        Ok(SiteInvitationPage { items: rows.into_iter().map(|it| it.1).collect(), next })
     }
 }
 

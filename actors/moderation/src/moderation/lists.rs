@@ -32,8 +32,7 @@ pub struct ListCases {
 #[data]
 pub struct CaseList {
     /// At most as many as wanted.
-    #[schemars(extend("x-v2" = "items"))]
-    pub cases: Vec<CaseView>,
+    pub items: Vec<CaseView>,
     /// The owners and reporters of these cases, unless they are deleted.
     pub accounts: Vec<AccountSummary>,
     /// The cursor of the next page, if there is one.
@@ -72,7 +71,7 @@ pub struct ListAllAccounts {
 #[data]
 pub struct AccountSummaryPage {
     /// At most as many as wanted.
-    pub accounts: Vec<AccountSummary>,
+    pub items: Vec<AccountSummary>,
     /// The cursor of the next page, if there is one.
     pub next: Option<UserId>,
 }
@@ -91,8 +90,7 @@ pub struct ListModerationLog {
 #[data]
 pub struct ModerationLogPage {
     /// At most as many as wanted.
-    #[schemars(extend("x-v2" = "items"))]
-    pub entries: Vec<ModerationEntry>,
+    pub items: Vec<ModerationEntry>,
     /// The accounts that these entries name, unless they are deleted.
     pub accounts: Vec<AccountSummary>,
     /// The cursor of the next page, if there is one.
@@ -133,7 +131,7 @@ impl Operation for ListCases {
             users.extend(reports.iter().map(|it| it.reporter));
             cases.push(CaseView { subject, content, evidence, reports });
         }
-        Ok(CaseList { cases, accounts: summaries(users, cx)?, next: page.next })
+        Ok(CaseList { items: cases, accounts: summaries(users, cx)?, next: page.next })
     }
 }
 
@@ -163,7 +161,7 @@ impl Operation for ListAllAccounts {
         for account in &mut accounts {
             account.reason = reasons.remove(&account.user).flatten();
         }
-        Ok(AccountSummaryPage { accounts, next })
+        Ok(AccountSummaryPage { items: accounts, next })
     }
 }
 
@@ -194,6 +192,6 @@ impl Operation for ListModerationLog {
         }
         let accounts =
             summaries(entries.iter().flat_map(|it| [it.moderator, it.user]).flatten(), cx)?;
-        Ok(ModerationLogPage { entries, accounts, next })
+        Ok(ModerationLogPage { items: entries, accounts, next })
     }
 }

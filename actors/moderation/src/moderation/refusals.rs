@@ -32,7 +32,7 @@ refusals! {
         OwnSubject => 403 "moderation_own_subject" "Moderators cannot decide about their own account or content; ask another moderator or the operator.",
         OfModerator => 403 "moderation_of_moderator" "Only the operator may suspend or unsuspend a moderator.",
         Unfinished => 503 "moderation_unfinished" "The action is logged and has not taken effect yet; repeat the request.",
-        // Unused; it keeps the position of the next one.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; this is possible once the operator has finalized it.",
         Irreversible => 422 "moderation_irreversible" "The name of a conversation is not restored; its admins can set a new one.",
     }

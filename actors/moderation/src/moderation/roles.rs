@@ -47,7 +47,7 @@ pub struct ListModerators {
 #[data]
 pub struct ModeratorPage {
     /// At most as many as wanted.
-    pub moderators: Vec<AccountSummary>,
+    pub items: Vec<AccountSummary>,
     /// The cursor of the next page, if there is one.
     pub next: Option<UserId>,
 }
@@ -102,6 +102,6 @@ impl Operation for ListModerators {
         authorize(cx)?;
         let Self { cursor, limit } = *self;
         let page = cx.ask(&DeskId::ONLY, &PageModerators { cursor, limit })??;
-        Ok(ModeratorPage { moderators: summaries(page.users, cx)?, next: page.next })
+        Ok(ModeratorPage { items: summaries(page.users, cx)?, next: page.next })
     }
 }

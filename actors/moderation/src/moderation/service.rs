@@ -22,8 +22,8 @@ use crate::moderation::video_channel::video_channel;
 
 /// Entities, subscriptions and routes of moderation.
 pub fn service() -> Service {
-    let (role, invitations) = ("/v1/operator/moderators/{handle}", "/v1/moderation/invitations");
-    let mut create_account = Route::operation::<Register>(Method::Post, "/v1/operator/accounts");
+    let (role, invitations) = ("/v2/operator/moderators/{handle}", "/v2/moderation/invitations");
+    let mut create_account = Route::operation::<Register>(Method::Post, "/v2/operator/accounts");
     create_account.name = "CreateAccount";
     let mut service = Service::new("moderation")
         .needs("accounts")
@@ -36,23 +36,23 @@ pub fn service() -> Service {
         })
         .on(|it: &AccountClosed| vec![(AccountListId::ONLY, RemoveAccount { user: it.user })])
         .on(|it: &AccountClosed| vec![(DeskId::ONLY, ForgetModerator { user: it.user })])
-        .route(Route::operation::<SendReport>(Method::Post, "/v1/reports"))
-        .route(Route::operation::<ReadOwnRole>(Method::Get, "/v1/me/role"))
-        .route(moderated::<ListCases>(Method::Get, "/v1/moderation/cases"))
-        .route(moderated::<Moderate>(Method::Post, "/v1/moderation/actions"))
-        .route(moderated::<ListAllAccounts>(Method::Get, "/v1/moderation/accounts"))
-        .route(moderated::<ReviewAccount>(Method::Get, "/v1/moderation/accounts/{user}"))
-        .route(moderated::<ReviewPosts>(Method::Get, "/v1/moderation/accounts/{user}/posts"))
-        .route(moderated::<ListBarredHashtags>(Method::Get, "/v1/moderation/tags"))
-        .route(moderated::<BarHashtag>(Method::Put, "/v1/moderation/tags/{tag}"))
-        .route(moderated::<UnbarHashtag>(Method::Delete, "/v1/moderation/tags/{tag}"))
-        .route(moderated::<ListModerators>(Method::Get, "/v1/moderation/moderators"))
-        .route(moderated::<ListModerationLog>(Method::Get, "/v1/moderation/log"))
+        .route(Route::operation::<SendReport>(Method::Post, "/v2/reports"))
+        .route(Route::operation::<ReadOwnRole>(Method::Get, "/v2/me/role"))
+        .route(moderated::<ListCases>(Method::Get, "/v2/moderation/cases"))
+        .route(moderated::<Moderate>(Method::Post, "/v2/moderation/actions"))
+        .route(moderated::<ListAllAccounts>(Method::Get, "/v2/moderation/accounts"))
+        .route(moderated::<ReviewAccount>(Method::Get, "/v2/moderation/accounts/{user}"))
+        .route(moderated::<ReviewPosts>(Method::Get, "/v2/moderation/accounts/{user}/posts"))
+        .route(moderated::<ListBarredHashtags>(Method::Get, "/v2/moderation/tags"))
+        .route(moderated::<BarHashtag>(Method::Put, "/v2/moderation/tags/{tag}"))
+        .route(moderated::<UnbarHashtag>(Method::Delete, "/v2/moderation/tags/{tag}"))
+        .route(moderated::<ListModerators>(Method::Get, "/v2/moderation/moderators"))
+        .route(moderated::<ListModerationLog>(Method::Get, "/v2/moderation/log"))
         .route(moderated::<ListSiteInvitations>(Method::Get, invitations))
         .route(moderated::<CreateSiteInvitation>(Method::Post, invitations).creates())
         .route(moderated::<RevokeSiteInvitation>(
             Method::Delete,
-            "/v1/moderation/invitations/{code}",
+            "/v2/moderation/invitations/{code}",
         ))
         .route(Route::operation::<GrantModerator>(Method::Put, role).scope(Permission::ALL))
         .route(Route::operation::<RevokeModerator>(Method::Delete, role).scope(Permission::ALL))

@@ -211,8 +211,7 @@ pub struct ModerationEntry {
     /// Its id. Later entries have larger ids.
     pub id: Id,
     /// When it happened.
-    #[schemars(extend("x-v2" = "created_at"))]
-    pub at: Time,
+    pub created_at: Time,
     /// The moderator; none for the operator.
     pub moderator: Option<UserId>,
     /// What changed.

@@ -20,7 +20,7 @@ refusals! {
 
     /// Why the user's choice is not stored.
     pub SetDiscoverabilityError {
-        // Only in stored replies.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; this change is possible once the operator has finalized it.",
     }
 

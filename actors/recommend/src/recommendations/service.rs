@@ -22,8 +22,8 @@ use crate::recommendations::viewer::Viewer;
 
 /// Entities, event, subscriptions and routes of recommendations.
 pub fn service() -> Service {
-    let dismissed = "/v1/me/recommendations/dismissed/{item}";
-    let discoverability = "/v1/me/discoverability";
+    let dismissed = "/v2/me/recommendations/dismissed/{item}";
+    let discoverability = "/v2/me/discoverability";
     Service::new("recommendations")
         .entity::<Viewer>()
         .entity::<ViewedPost>()
@@ -51,12 +51,12 @@ pub fn service() -> Service {
         .on(enter)
         .on(|it: &PostDeleted| leave(it.author, Some(it.post)))
         .on(|it: &PostTakenDown| leave(it.author, Some(it.post)))
-        .route(Route::operation::<Recommend>(Method::Get, "/v1/me/recommendations"))
+        .route(Route::operation::<Recommend>(Method::Get, "/v2/me/recommendations"))
         .route(Route::command::<Dismiss>(Method::Put, dismissed, Of::Caller))
         .route(Route::command::<Undismiss>(Method::Delete, dismissed, Of::Caller))
         .route(Route::query::<GetDiscoverability>(discoverability, Of::Caller))
         .route(Route::command::<SetDiscoverability>(Method::Put, discoverability, Of::Caller))
-        .route(Route::operation::<RecordViews>(Method::Post, "/v1/me/views"))
+        .route(Route::operation::<RecordViews>(Method::Post, "/v2/me/views"))
 }
 
 fn enter(new: &PostPublished) -> Commands<EnterChart> {

@@ -192,7 +192,7 @@ pub struct ListSearches {}
 #[data]
 pub struct RecentSearches {
     /// The latest first, at most 30.
-    pub searches: Vec<RecentSearch>,
+    pub items: Vec<RecentSearch>,
 }
 
 /// A search in a history.
@@ -201,8 +201,7 @@ pub struct RecentSearch {
     /// The query in lower case, at most 80 characters.
     pub q: String,
     /// When it was last made.
-    #[schemars(extend("x-v2" = "created_at"))]
-    pub at: Time,
+    pub created_at: Time,
 }
 
 /// Counts a search.
@@ -259,7 +258,7 @@ pub struct ListBlockedSuggestions {}
 #[data]
 pub struct BlockedSuggestions {
     /// In alphabetical order, at most 1,000.
-    pub texts: Vec<String>,
+    pub items: Vec<String>,
 }
 
 /// Asks for the blocklist in the form in which it is matched.

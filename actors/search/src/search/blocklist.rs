@@ -65,7 +65,7 @@ impl Answer<ListBlockedSuggestions> for Blocklist {
         _: ListBlockedSuggestions,
         cx: &Context<'_, Self>,
     ) -> Result<BlockedSuggestions, Never> {
-        Ok(BlockedSuggestions { texts: texts(cx) })
+        Ok(BlockedSuggestions { items: texts(cx) })
     }
 }
 

@@ -54,8 +54,10 @@ impl Handle<NoteSearches> for Searcher {
                 }
             }
             if cx.now().since(self.forgotten_at) > DELAY_MAX {
-                self.history
-                    .insert(0, Remembered { search: RecentSearch { q, at: cx.now() }, counted_at });
+                self.history.insert(
+                    0,
+                    Remembered { search: RecentSearch { q, created_at: cx.now() }, counted_at },
+                );
             }
         }
         self.history.truncate(HISTORY_MAX);
@@ -99,7 +101,7 @@ impl Handle<SuspendSearches> for Searcher {
 
 impl Answer<ListSearches> for Searcher {
     fn answer(&self, _: ListSearches, _: &Context<'_, Self>) -> Result<RecentSearches, Never> {
-        Ok(RecentSearches { searches: self.history.iter().map(|it| it.search.clone()).collect() })
+        Ok(RecentSearches { items: self.history.iter().map(|it| it.search.clone()).collect() })
     }
 }
 

@@ -23,9 +23,9 @@ const SUGGESTIONS_MAX_AGE_SECONDS: u32 = 30;
 /// Entities, subscription, routes and settings of search.
 pub fn service() -> Service {
     let search = Permission::of("search").read_only();
-    let (blocked, list) = ("/v1/operator/blocked-suggestions/{text}", Of::Only("0"));
-    let synonyms = "/v1/operator/synonyms/{name}";
-    let suggest = Route::operation::<Suggest>(Get, "/v1/suggestions");
+    let (blocked, list) = ("/v2/operator/blocked-suggestions/{text}", Of::Only("0"));
+    let synonyms = "/v2/operator/synonyms/{name}";
+    let suggest = Route::operation::<Suggest>(Get, "/v2/suggestions");
     Service::new("search")
         .entity::<Searcher>()
         .entity::<QueryCounter>()
@@ -38,17 +38,17 @@ pub fn service() -> Service {
             let is_suspended = it.standing == Standing::Suspended;
             vec![(SearcherId(it.user), SuspendSearches { is_suspended })]
         })
-        .route(Route::operation::<Search>(Get, "/v1/search").anyone())
+        .route(Route::operation::<Search>(Get, "/v2/search").anyone())
         .route(suggest.anyone().cached(SUGGESTIONS_MAX_AGE_SECONDS))
-        .route(Route::query::<ListSearches>("/v1/me/searches", Of::Caller))
-        .route(Route::command::<ForgetSearches>(Delete, "/v1/me/searches", Of::Caller))
+        .route(Route::query::<ListSearches>("/v2/me/searches", Of::Caller))
+        .route(Route::command::<ForgetSearches>(Delete, "/v2/me/searches", Of::Caller))
         .route(
-            Route::query::<ListBlockedSuggestions>("/v1/operator/blocked-suggestions", list)
+            Route::query::<ListBlockedSuggestions>("/v2/operator/blocked-suggestions", list)
                 .scope(search),
         )
         .route(Route::command::<BlockSuggestion>(Put, blocked, list).scope(search))
         .route(Route::command::<UnblockSuggestion>(Delete, blocked, list).scope(search))
-        .route(Route::query::<ListSynonyms>("/v1/operator/synonyms", list).scope(search))
+        .route(Route::query::<ListSynonyms>("/v2/operator/synonyms", list).scope(search))
         .route(Route::command::<SetSynonyms>(Put, synonyms, list).scope(search))
         .route(Route::command::<DeleteSynonyms>(Delete, synonyms, list).scope(search))
         .setting::<SearchersMin>()

@@ -42,7 +42,7 @@ pub struct Suggest {
 #[data]
 pub struct Suggestions {
     /// The best first, at most 10.
-    pub suggestions: Vec<Suggestion>,
+    pub items: Vec<Suggestion>,
 }
 
 /// A suggestion.
@@ -95,7 +95,7 @@ impl Operation for Suggest {
                 suggestions.push(it);
             }
         }
-        Ok(Suggestions { suggestions })
+        Ok(Suggestions { items: suggestions })
     }
 }
 
@@ -116,7 +116,7 @@ fn searches(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop
         starts.iter().flatten().any(|it| key.starts_with(it))
     };
     let has_initials = typed.contains(is_consonant);
-    let own = own.into_iter().flatten().flat_map(|it| it.searches).map(|it| it.q);
+    let own = own.into_iter().flatten().flat_map(|it| it.items).map(|it| it.q);
     let own = own.filter(|it| begins(it) || has_initials && begins(&initials(it)));
     let popular = hits.iter().filter_map(|it| String::from_bytes(&it.row));
     let popular = popular.filter(|it| !blocklist.blocks(it)).take(SUGGESTIONS_MAX);

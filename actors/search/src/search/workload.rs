@@ -80,7 +80,7 @@ impl Workload for Searching {
     }
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
-        let history = view.ask(&KEEPER, &ListSearches {})?.searches;
+        let history = view.ask(&KEEPER, &ListSearches {})?.items;
         holds(history.iter().map(|it| it.q.as_str()).eq([KEPT]), || {
             format!("an acknowledged search has left the history {history:?}")
         })?;

@@ -17,6 +17,6 @@ refusals! {
 
     /// Why there is no page.
     pub HomeFeedError {
-        CursorInvalid => 422 "cursor_invalid" "The cursor is not the `next` of a page; begin without one.",
+        CursorInvalid => 422 "invalid_input" "The cursor is not the `next` of a page; begin without one.",
     }
 }

@@ -22,8 +22,8 @@ pub fn service() -> Service {
         .on(|it: &UserHidden| vec![(FeedId(it.reader), AuthorHidden { author: it.user })])
         .on(|it: &UserShown| vec![(FeedId(it.reader), AuthorShown { author: it.user })])
         .on(|it: &AccountClosed| vec![(FeedId(it.user), ForgetAuthors { is_last: false })])
-        .route(Route::operation::<HomeFeed>(Method::Get, "/v1/me/feed"))
-        .route(Route::operation::<PublicPosts>(Method::Get, "/v1/public/posts").anyone())
+        .route(Route::operation::<HomeFeed>(Method::Get, "/v2/me/feed"))
+        .route(Route::operation::<PublicPosts>(Method::Get, "/v2/public/posts").anyone())
         .channel::<FeedChannel>()
         .channel::<PublicChannel>()
 }

@@ -16,8 +16,8 @@ use crate::posts::api::{AuthorId, FindFollowers};
 /// Asks whom the caller follows, in the order of their ids.
 #[data]
 pub struct MyFollowing {
-    /// Begins behind this user, with the first one when not given.
-    pub after: Option<UserId>,
+    /// The `next` of the page before; begins with the first when not given.
+    pub cursor: Option<UserId>,
     /// Most users wanted: 1 to 100, 20 when not given.
     #[serde(default)]
     pub limit: PageLimit,
@@ -27,8 +27,8 @@ pub struct MyFollowing {
 #[data]
 pub struct MyFollowingPage {
     /// In the order of their ids, at most as many as wanted. There may be fewer although more follow.
-    pub users: Vec<FollowedPerson>,
-    /// Where to go on (`after`), when there are more.
+    pub items: Vec<FollowedPerson>,
+    /// Where to go on (`cursor`), when there are more.
     pub next: Option<UserId>,
 }
 
@@ -98,9 +98,9 @@ impl Operation for MyFollowing {
     fn run(&self, cx: &mut Operating<'_>) -> Result<MyFollowingPage, Stop> {
         let caller = UserId(cx.account()?);
         let read = |after, limit, cx: &mut Operating<'_>| following(caller, after, limit, cx);
-        let PeoplePage { users, next } = people(self.after, self.limit, cx, read)?;
+        let PeoplePage { items, next } = people(self.cursor, self.limit, cx, read)?;
         Ok(MyFollowingPage {
-            users: users.into_iter().filter_map(FollowedPerson::of).collect(),
+            items: items.into_iter().filter_map(FollowedPerson::of).collect(),
             next,
         })
     }

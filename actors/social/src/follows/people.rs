@@ -9,7 +9,7 @@ use entity::{Id, Operating, Stop, Time, data};
 #[data]
 pub struct PeoplePage {
     /// In the order of their ids, at most as many as wanted. There may be fewer although more follow.
-    pub users: Vec<Person>,
+    pub items: Vec<Person>,
     /// Where to go on, when there are more.
     pub next: Option<UserId>,
 }
@@ -64,7 +64,7 @@ pub fn people(
         let (listed, next) = read(cursor, limit, cx)?;
         Ok((with_profiles(&listed, cx)?, next))
     })?;
-    Ok(PeoplePage { users, next })
+    Ok(PeoplePage { items: users, next })
 }
 
 /// Adds their profiles to users of a list. Those who have no account any more are left out.

@@ -17,10 +17,9 @@ use crate::follows::{Follower, FollowsChannel};
 
 /// Entities, events, routes, channels of follows.
 pub fn service() -> Service {
-    let request = "/v1/me/follow-requests/{user}";
+    let request = "/v2/me/follow-requests/{user}";
     // Over a socket, its name is the one that it was released under.
-    let mut following =
-        Route::operation::<MyFollowing>(Method::Get, "/v1/me/following").cursor("after");
+    let mut following = Route::operation::<MyFollowing>(Method::Get, "/v2/me/following");
     following.name = "Following";
     Service::new("follows")
         .entity::<Follower>()
@@ -36,14 +35,14 @@ pub fn service() -> Service {
             [it.actor, it.user].map(|of| (FollowerId(of), note)).into()
         })
         .route(following)
-        .route(Route::operation::<FollowUser>(Method::Put, "/v1/me/following/{user}"))
-        .route(Route::command::<Unfollow>(Method::Delete, "/v1/me/following/{user}", Of::Caller))
-        .route(Route::operation::<RemoveOwnFollower>(Method::Delete, "/v1/me/followers/{user}"))
-        .route(Route::operation::<FollowRequests>(Method::Get, "/v1/me/follow-requests"))
+        .route(Route::operation::<FollowUser>(Method::Put, "/v2/me/following/{user}"))
+        .route(Route::command::<Unfollow>(Method::Delete, "/v2/me/following/{user}", Of::Caller))
+        .route(Route::operation::<RemoveOwnFollower>(Method::Delete, "/v2/me/followers/{user}"))
+        .route(Route::operation::<FollowRequests>(Method::Get, "/v2/me/follow-requests"))
         .route(Route::command::<AcceptRequest>(Method::Put, request, Of::Caller))
         .route(Route::command::<RejectRequest>(Method::Delete, request, Of::Caller))
-        .route(Route::operation::<UserFollowers>(Method::Get, "/v1/users/{user}/followers"))
-        .route(Route::operation::<UserFollowing>(Method::Get, "/v1/users/{user}/following"))
-        .route(Route::operation::<Relationship>(Method::Get, "/v1/users/{user}/relationship"))
+        .route(Route::operation::<UserFollowers>(Method::Get, "/v2/users/{user}/followers"))
+        .route(Route::operation::<UserFollowing>(Method::Get, "/v2/users/{user}/following"))
+        .route(Route::operation::<Relationship>(Method::Get, "/v2/users/{user}/relationship"))
         .channel::<FollowsChannel>()
 }

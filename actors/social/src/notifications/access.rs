@@ -64,7 +64,7 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
         return Ok(Sendable::Current(Box::new(delivery.clone()), People::new()));
     }
     if delivery.address.of_person().is_none() {
-        let devices = cx.ask(&DispatcherId(delivery.user), &ListTargets {})??.targets;
+        let devices = cx.ask(&DispatcherId(delivery.user), &ListTargets {})??.items;
         if devices.iter().all(|it| it.target != delivery.target) {
             return Ok(Sendable::Obsolete);
         }

@@ -100,7 +100,7 @@ impl SentDelivery {
 
     fn view(self, delivery: DeliveryId) -> DeliveryView {
         let Self { target, channel, notifications, state, queued_at, .. } = self;
-        DeliveryView { delivery, target, channel, notifications, state, queued_at }
+        DeliveryView { delivery, target, channel, notifications, state, created_at: queued_at }
     }
 }
 
@@ -163,7 +163,7 @@ impl Handle<NoteOpened> for Dispatcher {
 impl Answer<ListDeliveries> for Dispatcher {
     fn answer(&self, _: ListDeliveries, cx: &Cx<'_>) -> Result<DeliveryList, Never> {
         let rows = cx.scan_all::<Deliveries>(DELIVERIES_MAX).into_iter().rev();
-        Ok(DeliveryList { deliveries: rows.map(|(id, sent)| sent.view(id)).collect() })
+        Ok(DeliveryList { items: rows.map(|(id, sent)| sent.view(id)).collect() })
     }
 }
 

@@ -51,8 +51,8 @@ pub struct RedeemResetLink {
 
 /// Adds the routes of these operations.
 pub(super) fn with_routes(service: Service) -> Service {
-    let (address, removal) = ("/v1/me/mail-address", "/v1/me/mail-address/removal");
-    let (links, redemption) = ("/v1/reset-links", "/v1/reset-links/redemption");
+    let (address, removal) = ("/v2/me/mail-address", "/v2/me/mail-address/removal");
+    let (links, redemption) = ("/v2/reset-links", "/v2/reset-links/redemption");
     service
         .route(Route::query::<ReadMailAddress>(address, Of::Caller))
         .route(Route::operation::<PutMailAddress>(Method::Put, address))

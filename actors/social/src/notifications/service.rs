@@ -99,33 +99,33 @@ pub fn service() -> Service {
 
 fn for_users(service: Service) -> Service {
     let (one, target) =
-        ("/v1/me/notifications/{notification}", "/v1/me/notifications/targets/{target}");
+        ("/v2/me/notifications/{notification}", "/v2/me/notifications/targets/{target}");
     let (topic, author) =
-        ("/v1/me/notifications/topics/{topic}", "/v1/me/notifications/authors/{user}");
-    let (preferences, me) = ("/v1/me/notifications/preferences", Of::Caller);
-    let read = "/v1/me/notifications/{notification}/read";
-    let opened = "/v1/me/notifications/{notification}/opened";
-    let code = "/v1/me/notifications/targets/{target}/code";
+        ("/v2/me/notifications/topics/{topic}", "/v2/me/notifications/authors/{user}");
+    let (preferences, me) = ("/v2/me/notifications/preferences", Of::Caller);
+    let read = "/v2/me/notifications/{notification}/read";
+    let opened = "/v2/me/notifications/{notification}/opened";
+    let code = "/v2/me/notifications/targets/{target}/code";
     service
-        .route(Route::operation::<MyNotifications>(Method::Get, "/v1/me/notifications"))
-        .route(Route::command::<MarkSeen>(Method::Put, "/v1/me/notifications/seen", me))
-        .route(Route::command::<MarkAllRead>(Method::Put, "/v1/me/notifications/read", me))
+        .route(Route::operation::<MyNotifications>(Method::Get, "/v2/me/notifications"))
+        .route(Route::command::<MarkSeen>(Method::Put, "/v2/me/notifications/seen", me))
+        .route(Route::command::<MarkAllRead>(Method::Put, "/v2/me/notifications/read", me))
         .route(Route::command::<MarkRead>(Method::Put, read, me))
         .route(Route::command::<MarkOpened>(Method::Post, opened, me))
         .route(Route::command::<ArchiveNotification>(Method::Delete, one, me))
         .route(Route::query::<ReadPreferences>(preferences, me))
         .route(Route::command::<SetPreferences>(Method::Put, preferences, me))
-        .route(Route::query::<ListTargets>("/v1/me/notifications/targets", me))
+        .route(Route::query::<ListTargets>("/v2/me/notifications/targets", me))
         .route(
-            Route::operation::<AddAddress>(Method::Post, "/v1/me/notifications/targets").creates(),
+            Route::operation::<AddAddress>(Method::Post, "/v2/me/notifications/targets").creates(),
         )
         .route(Route::operation::<ConfirmAddress>(Method::Post, code))
         .route(Route::command::<RemoveTarget>(Method::Delete, target, me))
-        .route(Route::query::<ListDeliveries>("/v1/me/notifications/deliveries", me))
-        .route(Route::query::<ListAuthors>("/v1/me/notifications/authors", me))
+        .route(Route::query::<ListDeliveries>("/v2/me/notifications/deliveries", me))
+        .route(Route::query::<ListAuthors>("/v2/me/notifications/authors", me))
         .route(Route::operation::<HearOf>(Method::Put, author))
         .route(Route::command::<IgnoreAuthor>(Method::Delete, author, me))
-        .route(Route::query::<ListTopics>("/v1/me/notifications/topics", me))
+        .route(Route::query::<ListTopics>("/v2/me/notifications/topics", me))
         .route(Route::command::<JoinTopic>(Method::Put, topic, me))
         .route(Route::command::<LeaveTopic>(Method::Delete, topic, me))
         .route(
@@ -138,21 +138,17 @@ fn for_users(service: Service) -> Service {
 
 fn for_operators(service: Service) -> Service {
     let own = Permission::of("notifications").read_only();
-    let (templates, book) = ("/v1/operator/notifications/templates", Of::Only("0"));
-    let template = "/v1/operator/notifications/templates/{category}/{language}";
-    let preview = "/v1/operator/notifications/templates/preview";
-    let broadcasts = "/v1/operator/notifications/topics/{topic}/broadcasts";
+    let (templates, book) = ("/v2/operator/notifications/templates", Of::Only("0"));
+    let template = "/v2/operator/notifications/templates/{category}/{language}";
+    let preview = "/v2/operator/notifications/templates/preview";
+    let broadcasts = "/v2/operator/notifications/topics/{topic}/broadcasts";
     service
         .route(Route::query::<ListTemplates>(templates, book).scope(own))
         .route(Route::command::<SetTemplate>(Method::Put, template, book).scope(own))
         .route(Route::command::<DeleteTemplate>(Method::Delete, template, book).scope(own))
         .route(Route::operation::<PreviewTemplate>(Method::Post, preview).scope(own.unaudited()))
         .route(Route::operation::<Broadcast>(Method::Post, broadcasts).scope(own).creates())
-        .route(
-            Route::operation::<ReadBroadcasts>(Method::Get, broadcasts)
-                .list("announcements")
-                .scope(own),
-        )
+        .route(Route::operation::<ReadBroadcasts>(Method::Get, broadcasts).scope(own))
 }
 
 /// New followers are one line.

@@ -103,7 +103,7 @@ impl Handle<LeaveTopic> for Subscriber {
 impl Answer<ListAuthors> for Subscriber {
     fn answer(&self, _: ListAuthors, cx: &Cx<'_>) -> Result<AuthorList, Never> {
         let rows = cx.scan_all::<Authors>(AUTHORS_MAX).into_iter();
-        Ok(AuthorList { authors: rows.map(|(author, ())| author).collect() })
+        Ok(AuthorList { items: rows.map(|(author, ())| author).collect() })
     }
 }
 
@@ -112,6 +112,6 @@ impl Answer<ListTopics> for Subscriber {
         let rows = cx.scan_all::<JoinedTopics>(TOPICS_MAX).into_iter();
         let all = is_in_all_topic(cx).then(TopicName::all);
         let topics: BTreeSet<_> = rows.map(|(topic, ())| topic).chain(all).collect();
-        Ok(TopicList { topics: topics.into_iter().collect() })
+        Ok(TopicList { items: topics.into_iter().collect() })
     }
 }

@@ -98,7 +98,7 @@ impl Target {
     fn view(self, target: TargetId) -> TargetView {
         let Self { address, label, is_confirmed, added_at, .. } = self;
         let (channel, address) = (address.channel(), address.of_person().map(str::to_owned));
-        TargetView { target, channel, label, address, is_confirmed, added_at }
+        TargetView { target, channel, label, address, is_confirmed, created_at: added_at }
     }
 
     /// Whether notifications are sent to it.
@@ -251,7 +251,7 @@ impl Handle<StopMail> for Dispatcher {
 
 impl Answer<ListTargets> for Dispatcher {
     fn answer(&self, _: ListTargets, cx: &Cx<'_>) -> Result<TargetList, Never> {
-        Ok(TargetList { targets: targets(cx).into_iter().map(|(id, it)| it.view(id)).collect() })
+        Ok(TargetList { items: targets(cx).into_iter().map(|(id, it)| it.view(id)).collect() })
     }
 }
 

@@ -64,7 +64,7 @@ pub struct ListTemplates {}
 #[data]
 pub struct TemplateList {
     /// By category and language, at most [`TEMPLATES_MAX`](crate::notifications::api::TEMPLATES_MAX).
-    pub templates: Vec<SetTemplate>,
+    pub items: Vec<SetTemplate>,
 }
 
 /// [`PLACEHOLDERS`] as people write them.

@@ -60,13 +60,13 @@ impl Answer<FindTemplates> for TemplateBook {
     fn answer(&self, find: FindTemplates, cx: &Cx<'_>) -> Result<TemplateList, Never> {
         let categories = find.categories.into_iter().take(FOUND_MAX);
         let keys = categories.map(|category| (category, find.language.clone()));
-        Ok(TemplateList { templates: keys.filter_map(|it| cx.get::<Templates>(&it)).collect() })
+        Ok(TemplateList { items: keys.filter_map(|it| cx.get::<Templates>(&it)).collect() })
     }
 }
 
 impl Answer<ListTemplates> for TemplateBook {
     fn answer(&self, _: ListTemplates, cx: &Cx<'_>) -> Result<TemplateList, Never> {
         let rows = cx.scan_all::<Templates>(TEMPLATES_MAX).into_iter();
-        Ok(TemplateList { templates: rows.map(|(_, template)| template).collect() })
+        Ok(TemplateList { items: rows.map(|(_, template)| template).collect() })
     }
 }

@@ -187,6 +187,6 @@ impl Answer<ReadTopic> for Topic {
             told: count,
             is_done: number <= self.done,
         };
-        Ok(TopicView { users: self.users, announcements: rows.map(view).collect() })
+        Ok(TopicView { users: self.users, items: rows.map(view).collect() })
     }
 }

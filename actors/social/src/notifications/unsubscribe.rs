@@ -14,7 +14,7 @@ use crate::notifications::api::{
 };
 
 /// Where mails are unsubscribed from.
-pub const PATH: &str = "/v1/notifications/unsubscribe/{token}";
+pub const PATH: &str = "/v2/notifications/unsubscribe/{token}";
 
 /// Proves that its holder has got a mail: user, address, and a secret, as one text.
 #[data]

@@ -60,7 +60,7 @@ pub struct ListTargets {}
 #[data]
 pub struct TargetList {
     /// In the order of their ids, at most 20.
-    pub targets: Vec<TargetView>,
+    pub items: Vec<TargetView>,
 }
 
 /// A device or an address as its owner sees it.
@@ -77,8 +77,7 @@ pub struct TargetView {
     /// Whether anything is sent there: mail addresses and phone numbers have to be confirmed by a code first.
     pub is_confirmed: bool,
     /// When it was added.
-    #[schemars(extend("x-v2" = "created_at"))]
-    pub added_at: Time,
+    pub created_at: Time,
 }
 
 /// Asks what became of the latest deliveries.
@@ -89,7 +88,7 @@ pub struct ListDeliveries {}
 #[data]
 pub struct DeliveryList {
     /// The latest first, at most 100.
-    pub deliveries: Vec<DeliveryView>,
+    pub items: Vec<DeliveryView>,
 }
 
 /// How a delivery stands.
@@ -106,8 +105,7 @@ pub struct DeliveryView {
     /// How it stands.
     pub state: DeliveryState,
     /// When it was enqueued.
-    #[schemars(extend("x-v2" = "created_at"))]
-    pub queued_at: Time,
+    pub created_at: Time,
 }
 
 /// How far a delivery is.
@@ -131,7 +129,7 @@ pub struct ListAuthors {}
 #[data]
 pub struct AuthorList {
     /// In the order of their ids, at most 500.
-    pub authors: Vec<UserId>,
+    pub items: Vec<UserId>,
 }
 
 /// Asks for the topics of the user.
@@ -142,7 +140,7 @@ pub struct ListTopics {}
 #[data]
 pub struct TopicList {
     /// In the order of their names, at most 100.
-    pub topics: Vec<TopicName>,
+    pub items: Vec<TopicName>,
 }
 
 /// Asks which mail address a token is for.
@@ -171,7 +169,7 @@ pub struct TopicView {
     /// How many users it has.
     pub users: u64,
     /// The latest first, at most [`ANNOUNCEMENTS_KEPT`](crate::notifications::api::ANNOUNCEMENTS_KEPT). What waits is among them.
-    pub announcements: Vec<AnnouncementView>,
+    pub items: Vec<AnnouncementView>,
 }
 
 /// How far an announcement is.

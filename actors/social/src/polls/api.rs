@@ -157,7 +157,7 @@ pub struct MyPolls {}
 #[data]
 pub struct PollList {
     /// At most [`MY_POLLS_MAX`].
-    pub polls: Vec<PollId>,
+    pub items: Vec<PollId>,
 }
 
 /// Closes and erases all polls of the user, and erases the user's votes, page by page, because the account was deleted.

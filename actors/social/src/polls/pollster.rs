@@ -56,6 +56,6 @@ impl Handle<NoteVoted> for Pollster {
 impl Answer<MyPolls> for Pollster {
     fn answer(&self, _: MyPolls, view: &Context<'_, Self>) -> Result<PollList, Never> {
         let rows = view.scan_back::<Opened>(&PollId::MAX, MY_POLLS_MAX);
-        Ok(PollList { polls: rows.into_iter().map(|(poll, ())| poll).collect() })
+        Ok(PollList { items: rows.into_iter().map(|(poll, ())| poll).collect() })
     }
 }

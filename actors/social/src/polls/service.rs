@@ -12,8 +12,8 @@ use crate::polls::{Poll, PollChannel, Pollster};
 
 /// Entities, subscriptions, routes, channels of polls.
 pub fn service() -> Service {
-    let mut results = Route::operation::<ReadPoll>(Method::Get, "/v1/polls/{poll}").anyone();
-    let mut vote = Route::operation::<VoteInPoll>(Method::Post, "/v1/polls/{poll}/votes");
+    let mut results = Route::operation::<ReadPoll>(Method::Get, "/v2/polls/{poll}").anyone();
+    let mut vote = Route::operation::<VoteInPoll>(Method::Post, "/v2/polls/{poll}/votes");
     // Over a socket they have the names that they were released under.
     (results.name, vote.name) = ("Results", "Vote");
     Service::new("polls")
@@ -22,9 +22,9 @@ pub fn service() -> Service {
         .publishes::<PollEnded>()
         .on(ended)
         .on(|it: &AccountClosed| vec![(PollsterId(it.user), CloseAllPolls { is_last: false })])
-        .route(Route::operation::<OpenPoll>(Method::Post, "/v1/polls").creates())
+        .route(Route::operation::<OpenPoll>(Method::Post, "/v2/polls").creates())
         .route(results)
         .route(vote)
-        .route(Route::query::<MyPolls>("/v1/me/polls", Of::Caller))
+        .route(Route::query::<MyPolls>("/v2/me/polls", Of::Caller))
         .channel::<PollChannel>()
 }

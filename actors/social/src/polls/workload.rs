@@ -146,7 +146,7 @@ impl Workload for Polling {
             let has_tried = self.votes.contains_key(&(*poll, *voter));
             holds(has_tried, || format!("{voter} should have voted in {poll}, and never tried"))?;
         }
-        let mine: BTreeSet<_> = view.ask(&OWNER, &MyPolls {})?.polls.into_iter().collect();
+        let mine: BTreeSet<_> = view.ask(&OWNER, &MyPolls {})?.items.into_iter().collect();
         for (poll, fate) in &self.polls {
             holds(fate.allows(mine.contains(poll).into()), || {
                 format!("{poll} is {fate:?}: {mine:?}")

@@ -295,7 +295,7 @@ pub struct History {
 #[data]
 pub struct PostHistory {
     /// Oldest first, at most [`EDITS_MAX`]. The text of today is not among them.
-    pub revisions: Vec<Revision>,
+    pub items: Vec<Revision>,
 }
 
 /// A text that a post had.
@@ -307,8 +307,7 @@ pub struct Revision {
     /// Its content warning, at most 200 characters.
     pub warning: Option<String>,
     /// When it was written.
-    #[schemars(extend("x-v2" = "created_at"))]
-    pub written_at: Time,
+    pub created_at: Time,
 }
 
 /// Adds a follower, who gets every post from now on. A repeat changes nothing.

@@ -28,7 +28,7 @@ pub enum Attachment {
 }
 
 /// A picture or a video of a post: what is needed to show it before it is loaded. The address of a picture is
-/// `/media/AUTHOR/FILE/SIZE`; `/v1/videos/FILE` has that of a video.
+/// `/media/AUTHOR/FILE/SIZE`; `/v2/videos/FILE` has that of a video.
 #[data]
 pub struct AttachedPicture {
     /// Which file of the author.

@@ -14,7 +14,7 @@ use crate::posts::api::{
     AddFollower, AddShare, AuthorId, Lookup, Mention, PostId, PostIds, PostRef, PostView,
     PublishPost, Published, RemoveShare, Visibility,
 };
-use crate::posts::user_post::UserPost;
+use crate::posts::operations::UserPostHistory;
 
 /// The first author of this workload, and the first reader.
 const AUTHORS_FROM: u128 = 3_500_000;
@@ -118,7 +118,7 @@ impl Audience {
     fn check_post(&self, post: PostId, view: &mut View<'_>) -> Result<(), String> {
         let known = &self.posts[&post];
         for by in (0..READERS).map(reader) {
-            let read = UserPost { user: known.author.0, post };
+            let read = UserPostHistory { user: known.author.0, post };
             let read = view.perform(&Caller::Account(by.0), &read);
             let expected = self.is_readable(known, by);
             holds(expected.is_none_or(|it| it == read.is_ok()), || {

@@ -227,7 +227,7 @@ impl Answer<History> for Author {
         let post = history.post;
         let row = stored(post, view).ok_or(UnknownPostError::Unknown)?;
         let revisions = revisions(post, view).into_iter().skip(hidden_revisions(post, &row, view));
-        Ok(PostHistory { revisions: revisions.map(|it| it.1).collect() })
+        Ok(PostHistory { items: revisions.map(|it| it.1).collect() })
     }
 }
 
@@ -367,7 +367,7 @@ impl Post {
 
     fn revision(self, post: PostId) -> Revision {
         let details = self.details.unwrap_or_default();
-        let written_at = details.edited_at.unwrap_or(post.0.time());
-        Revision { body: self.body, warning: details.warning, written_at }
+        let created_at = details.edited_at.unwrap_or(post.0.time());
+        Revision { body: self.body, warning: details.warning, created_at }
     }
 }

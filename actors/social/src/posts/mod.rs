@@ -18,8 +18,7 @@
 //! - `tag`: posts with one hashtag, which moderators may bar
 //! - `old_layouts`: stored layouts of earlier releases
 //! - `card`: posts as lists show them; `searchable`: posts and tags in the search index
-//! - [`new_post`], [`edit_own_post`], [`tag_posts`], [`user_comments`], [`user_counts`], [`user_pins`], [`user_post`],
-//!   [`user_posts`]: operations, on which the [`operations`] of `/v1/posts` build
+//! - [`operations`] of `/v2/posts`, with [`new_post`]; [`tag_posts`], [`user_counts`]: further operations
 //! - `channel`: live channel of an author's posts
 //! - `suspension`: suspended accounts leave the counts; `lock`: locked accounts are private
 //! - [`service`]: service definition, with `settings`
@@ -38,7 +37,6 @@ mod card;
 mod channel;
 mod closing;
 mod edit;
-pub mod edit_own_post;
 mod events;
 mod file_uses;
 mod followers;
@@ -61,11 +59,7 @@ mod suspension;
 mod tag;
 pub mod tag_posts;
 mod take_down;
-pub mod user_comments;
 pub mod user_counts;
-pub mod user_pins;
-pub mod user_post;
-pub mod user_posts;
 #[cfg(feature = "simulated")]
 pub mod workload;
 

@@ -1,4 +1,4 @@
-//! Operation that publishes a post.
+//! Publishing a post: its checks, mentions and attachments.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use base::accounts::api::{FindOwner, HandleOwner, Profile, UserId};
 use base::custom::Custom;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::export::serde::Serialize;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::{Operating, ProblemClass, Refusal, Stop, data};
 use files::media::api::UnknownFileError;
 use markup::mentions;
 
@@ -14,8 +14,7 @@ use crate::blocks::api::BlockedError;
 use crate::polls::api::{PollView, Results, UnknownPollError};
 use crate::posts::api::{
     ATTACHMENTS_MAX, Attachment, AuthorId, BODY_CHARS_MAX, MENTIONS_MAX, Mention, NewAttachment,
-    PostRef, PostView, PublishError, PublishPost, Published, Reader, Visibility, WARNING_CHARS_MAX,
-    read_post,
+    PostRef, PostView, PublishError, PublishPost, Reader, Visibility, WARNING_CHARS_MAX, read_post,
 };
 use crate::posts::attach::attach;
 use crate::reactions::api::check_root;
@@ -65,20 +64,12 @@ struct Draft<'a> {
     polls: Vec<PollView>,
 }
 
-impl Operation for NewPost {
-    type Reply = Published;
-
-    fn problems() -> Vec<ProblemClass> {
+impl NewPost {
+    pub(super) fn problems() -> Vec<ProblemClass> {
         let attached = [UnknownPollError::PROBLEMS, UnknownFileError::PROBLEMS].concat();
         [PublishError::PROBLEMS, BlockedError::PROBLEMS, CHECK_PROBLEMS, &attached].concat()
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<Published, Stop> {
-        Ok(Published { post: self.publish(cx)?.post })
-    }
-}
-
-impl NewPost {
     /// Publishes the post, and returns it without reading it again.
     pub(super) fn publish(&self, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
         let author = AuthorId(UserId(cx.account()?));

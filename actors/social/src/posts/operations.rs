@@ -1,29 +1,25 @@
-//! Operations of `/v1/posts`. All of them return posts as cards.
+//! Operations of `/v2/posts`, which return posts as cards, and the history of a post.
 
-use base::accounts::api::{AccountProfile, Profile, UserId};
+use base::accounts::api::{AccountProfile, Profile, ProfileError, UserId};
 use base::custom::Custom;
 use base::page::PageLimit;
 use base::released::call_new;
 use base::version::check_supported;
-use base::write_check::{WriteKind, check_write};
+use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::route::present;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::BlockedError;
 use crate::posts::api::{
-    AuthorId, BODY_CHARS_MAX, ChangePost, FindAuthorError, Mention, NarrowPost, PostCard, PostId,
-    PostRef, PostsPage, PublishError, UnknownPostError, Visibility, WARNING_CHARS_MAX, mentioned,
-    read_post,
+    AuthorId, BODY_CHARS_MAX, ChangePost, Comments, FindAuthorError, History, Mention, NarrowPost,
+    Pinned, PostCard, PostHistory, PostId, PostRef, PostView, Posts, PostsPage, PublishError,
+    Reader, UnknownPostError, Visibility, WARNING_CHARS_MAX, mentioned, read_post,
 };
 use crate::posts::card::make_cards;
-use crate::posts::edit_own_post::{EditOwnPost, check_editable};
-use crate::posts::index::locate;
+use crate::posts::index::{await_entry, locate};
 use crate::posts::new_post::NewPost;
 use crate::posts::pages::Wanted;
-use crate::posts::user_comments::UserComments;
-use crate::posts::user_pins::UserPins;
-use crate::posts::user_posts::UserPosts;
-use crate::reactions::api::{Engagement, engagement_of};
+use crate::reactions::api::{Engagement, check_root, engagement_of};
 
 /// Publishes a post or a comment, and returns it. A post comes into the feeds of its author and of all followers. An answer
 /// to another user's post is a comment: it is shown below that post, and comes into no feed.
@@ -77,6 +73,15 @@ pub struct ListPosts {
     pub limit: PageLimit,
 }
 
+/// Asks for the texts that a post had before its edits.
+#[data]
+pub struct UserPostHistory {
+    /// Whose post it is.
+    pub user: UserId,
+    /// Which post.
+    pub post: PostId,
+}
+
 /// A part of what a user has published.
 #[data]
 #[derive(Copy, Default)]
@@ -110,7 +115,9 @@ impl Operation for CreatePost {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
         let profile = profile(UserId(cx.account()?), cx)?;
-        Ok(PostCard::new(self.0.publish(cx)?, profile, Engagement::default()))
+        let view = self.0.publish(cx)?;
+        await_entry(PostRef { author: profile.user, post: view.post }, cx)?;
+        Ok(PostCard::new(view, profile, Engagement::default()))
     }
 }
 
@@ -131,7 +138,7 @@ impl Operation for UpdatePost {
     type Reply = PostCard;
 
     fn problems() -> Vec<ProblemClass> {
-        EditOwnPost::problems()
+        [PublishError::PROBLEMS, BlockedError::PROBLEMS, CHECK_PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
@@ -161,16 +168,20 @@ impl Operation for ListPosts {
     type Reply = PostCardsPage;
 
     fn problems() -> Vec<ProblemClass> {
-        UserPosts::problems()
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCardsPage, Stop> {
         let Self { author, filter, cursor, limit } = *self;
+        let wanted = Wanted { author, before: cursor, limit };
+        if filter != PostFilter::Pinned {
+            cx.ask(&author, &Profile {})??;
+        }
         let PostsPage { mut posts, mut next } = match filter {
-            PostFilter::Posts => UserPosts { user: author, before: cursor, limit }.run(cx)?,
-            PostFilter::Comments => UserComments { user: author, cursor, limit }.run(cx)?,
-            PostFilter::Pinned => UserPins { user: author }.run(cx)?,
-            PostFilter::Media => Wanted { author, before: cursor, limit }.read_media(cx)?,
+            PostFilter::Posts => wanted.read(|before, limit| Posts { before, limit }, cx)?,
+            PostFilter::Comments => wanted.read(|before, limit| Comments { before, limit }, cx)?,
+            PostFilter::Pinned => pinned(author, cx)?,
+            PostFilter::Media => wanted.read_media(cx)?,
         };
         // Pins come all at once, and media in whole pages.
         posts.retain(|it| cursor.is_none_or(|before| it.post < before));
@@ -182,6 +193,44 @@ impl Operation for ListPosts {
         let found = posts.into_iter().map(|it| (it.post, it)).collect();
         Ok(PostCardsPage { items: make_cards(&order, found, cx)?, next })
     }
+}
+
+impl Operation for UserPostHistory {
+    type Reply = PostHistory;
+
+    fn problems() -> Vec<ProblemClass> {
+        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PostHistory, Stop> {
+        let Self { user: author, post } = *self;
+        read_post(PostRef { author, post }, cx)?;
+        Ok(cx.ask(&AuthorId(author), &History { post })??)
+    }
+}
+
+fn pinned(author: UserId, cx: &mut Operating<'_>) -> Result<PostsPage, Stop> {
+    let mut reader = Reader::of(cx);
+    reader.check_blocked(author, cx)?;
+    let PostsPage { posts, next } = cx.ask(&AuthorId(author), &Pinned {})??;
+    Ok(PostsPage { posts: reader.readable(author, posts, cx)?, next })
+}
+
+/// Refuses to edit what could not be published now: a block or a removal may have come since. Returns the post.
+fn check_editable(own: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
+    let own = read_post(own, cx)?;
+    for of in own.reply_to.into_iter().chain(own.quote) {
+        let mut reader = Reader::of(cx);
+        if reader.is_gone(of, cx)? {
+            reader.check_blocked(of.author, cx)?;
+        } else {
+            reader.read(of, cx)?;
+        }
+    }
+    if let Some(answered) = own.reply_to {
+        check_root(answered, cx)?;
+    }
+    Ok(own)
 }
 
 /// The posts of a deleted account are gone, even before its author entity knows.

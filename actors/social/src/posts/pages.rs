@@ -1,6 +1,6 @@
 //! Pages of an author's posts, as far as the caller may read them.
 
-use base::accounts::api::{Profile, UserId};
+use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Never, Operating, Query, Stop};
 
@@ -49,7 +49,6 @@ impl Wanted {
     /// Reads the posts with pictures or videos. They may be rare, so it scans full pages, and may return more than wanted.
     pub(super) fn read_media(self, cx: &mut Operating<'_>) -> Result<PostsPage, Stop> {
         let Self { author, before, limit } = self;
-        cx.ask(&author, &Profile {})??;
         let mut reader = Reader::of(cx);
         reader.check_blocked(author, cx)?;
         let mut page = PostsPage { posts: Vec::new(), next: before };

@@ -11,17 +11,11 @@ use crate::posts::api::{
     PostMentioned, PostNarrowed, PostPublished, PostRef, PostRestored, PostTakenDown, PublicFeed,
     PullAboveFollowers, RemoveAll, RemoveFollower, RemoveShare, SetLocked, SetSuspended, Unpin,
 };
-use crate::posts::edit_own_post::EditOwnPost;
 use crate::posts::index::Bucket;
-use crate::posts::new_post::NewPost;
 use crate::posts::notices::{commented, mentioned};
-use crate::posts::operations::{CreatePost, GetPost, ListPosts, UpdatePost};
+use crate::posts::operations::{CreatePost, GetPost, ListPosts, UpdatePost, UserPostHistory};
 use crate::posts::tag_posts::TagPosts;
-use crate::posts::user_comments::UserComments;
 use crate::posts::user_counts::UserCounts;
-use crate::posts::user_pins::UserPins;
-use crate::posts::user_post::{UserPost, UserPostHistory};
-use crate::posts::user_posts::UserPosts;
 use crate::posts::{Archive, Author, CommentArchive, PostsChannel, Tag, searchable};
 use crate::reactions::api::{PostShared, PostUnshared};
 
@@ -68,60 +62,23 @@ pub fn service() -> Service {
 }
 
 fn with_routes(service: Service) -> Service {
-    const ONE: &str = "/v1/posts/{post}";
+    const ONE: &str = "/v2/posts/{post}";
     service
-        .route(Route::operation::<CreatePost>(Method::Post, "/v1/posts").creates())
-        .route(Route::operation::<ListPosts>(Method::Get, "/v1/posts").anyone())
+        .route(Route::operation::<CreatePost>(Method::Post, "/v2/posts").creates())
+        .route(Route::operation::<ListPosts>(Method::Get, "/v2/posts").anyone())
         .route(Route::operation::<GetPost>(Method::Get, ONE).anyone())
         .route(versioned(Route::operation::<UpdatePost>(Method::Patch, ONE)))
         .route(Route::command::<Delete>(Method::Delete, ONE, Of::Caller).named("DeletePost"))
-        .route(
-            Route::operation::<NewPost>(Method::Post, "/v1/me/feed")
-                .creates()
-                .named("Publish")
-                .deprecated("POST /v1/posts"),
-        )
-        .route(
-            Route::command::<Delete>(Method::Delete, "/v1/me/posts/{post}", Of::Caller)
-                .deprecated("DELETE /v1/posts/{post}"),
-        )
-        .route(Route::operation::<UserCounts>(Method::Get, "/v1/users/{user}/counts").anyone())
-        .route(
-            Route::operation::<UserPosts>(Method::Get, "/v1/users/{user}/posts")
-                .cursor("before")
-                .anyone()
-                .deprecated("GET /v1/posts"),
-        )
-        .route(
-            Route::operation::<UserComments>(Method::Get, "/v1/users/{user}/comments")
-                .anyone()
-                .deprecated("GET /v1/posts"),
-        )
-        .route(
-            Route::operation::<UserPost>(Method::Get, "/v1/users/{user}/posts/{post}")
-                .anyone()
-                .named("ReadPost")
-                .deprecated("GET /v1/posts/{post}"),
-        )
+        .route(Route::operation::<UserCounts>(Method::Get, "/v2/users/{user}/counts").anyone())
         .route(
             Route::operation::<UserPostHistory>(
                 Method::Get,
-                "/v1/users/{user}/posts/{post}/history",
+                "/v2/users/{user}/posts/{post}/history",
             )
             .anyone()
             .named("History"),
         )
-        .route(
-            Route::operation::<EditOwnPost>(Method::Put, "/v1/me/posts/{post}")
-                .deprecated("PATCH /v1/posts/{post}"),
-        )
-        .route(
-            Route::operation::<UserPins>(Method::Get, "/v1/users/{user}/pins")
-                .anyone()
-                .named("Pinned")
-                .deprecated("GET /v1/posts"),
-        )
-        .route(Route::command::<Pin>(Method::Put, "/v1/me/pins/{post}", Of::Caller))
-        .route(Route::command::<Unpin>(Method::Delete, "/v1/me/pins/{post}", Of::Caller))
-        .route(Route::operation::<TagPosts>(Method::Get, "/v1/tags/{tag}/posts").anyone())
+        .route(Route::command::<Pin>(Method::Put, "/v2/me/pins/{post}", Of::Caller))
+        .route(Route::command::<Unpin>(Method::Delete, "/v2/me/pins/{post}", Of::Caller))
+        .route(Route::operation::<TagPosts>(Method::Get, "/v2/tags/{tag}/posts").anyone())
 }

@@ -29,7 +29,7 @@ pub struct PostReactors {
 #[data]
 pub struct PostReactorsPage {
     /// The latest first, at most as many as wanted. There may be fewer although more follow.
-    pub users: Vec<Person>,
+    pub items: Vec<Person>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<Id>,
 }
@@ -54,6 +54,6 @@ impl Operation for PostReactors {
             let listed: Vec<_> = seen.map(|user| ListedUser { user, since: None }).collect();
             Ok((with_profiles(&listed, cx)?, page.next))
         })?;
-        Ok(PostReactorsPage { users, next })
+        Ok(PostReactorsPage { items: users, next })
     }
 }

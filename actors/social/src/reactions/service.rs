@@ -24,8 +24,8 @@ use crate::reactions::{PostChannel, ReactedPost, Reactor};
 
 /// Entities, events, routes, channels of reactions.
 pub fn service() -> Service {
-    const REACTIONS: &str = "/v1/users/{user}/posts/{post}/reactions";
-    const REACTION: &str = "/v1/users/{user}/posts/{post}/reactions/{reaction}";
+    const REACTIONS: &str = "/v2/users/{user}/posts/{post}/reactions";
+    const REACTION: &str = "/v2/users/{user}/posts/{post}/reactions/{reaction}";
     Service::new("reactions")
         .entity::<ReactedPost>()
         .entity::<Reactor>()
@@ -57,18 +57,17 @@ pub fn service() -> Service {
         .route(Route::operation::<ReactToPost>(Method::Put, REACTION))
         .route(Route::command::<Unreact>(Method::Delete, REACTION, Of::Caller))
         .route(
-            Route::operation::<PostComments>(Method::Get, "/v1/users/{user}/posts/{post}/comments")
+            Route::operation::<PostComments>(Method::Get, "/v2/users/{user}/posts/{post}/comments")
                 .anyone(),
         )
         .route(Route::operation::<RemoveComment>(
             Method::Delete,
-            "/v1/users/{user}/posts/{post}/comments/{comment}",
+            "/v2/users/{user}/posts/{post}/comments/{comment}",
         ))
         .route(
-            Route::operation::<Ancestors>(Method::Get, "/v1/users/{user}/posts/{post}/ancestors")
-                .list("items")
+            Route::operation::<Ancestors>(Method::Get, "/v2/users/{user}/posts/{post}/ancestors")
                 .anyone(),
         )
-        .route(Route::operation::<OwnReactions>(Method::Get, "/v1/me/reactions/{reaction}"))
+        .route(Route::operation::<OwnReactions>(Method::Get, "/v2/me/reactions/{reaction}"))
         .channel::<PostChannel>()
 }

@@ -233,7 +233,7 @@ mod reserved {
         let mut world = World::new(0);
         for (name, expected) in cases {
             let json = json!({ "handle": name, "password": "correct horse" }).to_string();
-            let refusal = world.request(&Caller::Anyone, "POST /v1/accounts", &json).err();
+            let refusal = world.request(&Caller::Anyone, "POST /v2/accounts", &json).err();
             assert_eq!(refusal, expected.then_some((422, "handle_reserved")), "{name}");
         }
     }

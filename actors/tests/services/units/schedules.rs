@@ -9,7 +9,7 @@ fn with_schedules(names: &[&str]) -> World {
     let mut world = World::new(0);
     for name in names {
         let (line, json) = (
-            format!("PUT /v1/operator/schedules/{name}"),
+            format!("PUT /v2/operator/schedules/{name}"),
             r#"{"queue": "mail.send", "start": "2030-01-01"}"#,
         );
         world.request(&Caller::Operator, &line, json).expect(name);
@@ -156,7 +156,7 @@ mod schedule_name {
         for name in names {
             let list = ListSchedules { cursor, limit: 1.try_into().unwrap() };
             let page = world.ask(&QueueOwnerId::SYSTEM, &list).unwrap();
-            assert_eq!(page.schedules[0].schedule.name.to_string(), name);
+            assert_eq!(page.items[0].schedule.name.to_string(), name);
             cursor = page.next;
         }
         assert_eq!(cursor, None);
@@ -176,7 +176,7 @@ mod service {
         assert!(
             world.ask(&QueueOwnerId::SYSTEM, &ReadSchedule { name: "a".parse().unwrap() }).is_ok()
         );
-        let read = world.request(&Caller::Operator, "GET /v1/operator/schedules/a", "{}");
+        let read = world.request(&Caller::Operator, "GET /v2/operator/schedules/a", "{}");
         assert_eq!(read.unwrap()["schedule"]["queue"], "mail.send");
     }
 }

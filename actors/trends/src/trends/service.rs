@@ -22,8 +22,8 @@ pub fn service() -> Service {
         .on(|it: &PostUnliked| others(it.actor, it.author, it.post, RemoveVote {}))
         .on(|it: &PostUnshared| others(it.actor, it.author, it.post, RemoveVote {}))
         .on(|it: &PostDeleted| vec![(subject(it.author, it.post), Withdraw {})])
-        .route(Route::operation::<TrendingTags>(Method::Get, "/v1/trends/tags"))
-        .route(Route::operation::<TrendingPosts>(Method::Get, "/v1/trends/posts"))
+        .route(Route::operation::<TrendingTags>(Method::Get, "/v2/trends/tags"))
+        .route(Route::operation::<TrendingPosts>(Method::Get, "/v2/trends/posts"))
 }
 
 /// The hashtags of a post.

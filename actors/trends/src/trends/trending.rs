@@ -39,7 +39,7 @@ pub struct TrendingTags {
 #[data]
 pub struct TagTrends {
     /// The highest score first, at most as many as wanted.
-    pub tags: Vec<TagTrend>,
+    pub items: Vec<TagTrend>,
 }
 
 /// A hashtag that trends.
@@ -88,7 +88,7 @@ impl Operation for TrendingTags {
             let allowed = batch.iter().filter(|it| !blocklist.blocks(&it.1.tag.to_string()));
             check_tags(allowed.cloned().collect(), cx)
         })?;
-        Ok(TagTrends { tags })
+        Ok(TagTrends { items: tags })
     }
 }
 

@@ -206,6 +206,7 @@ pub struct ListCertificates {}
 #[data]
 pub struct CertificateList {
     /// At most [`CERTIFICATES_MAX`], by host.
+    #[serde(rename = "items")]
     pub certificates: Vec<CertificateView>,
 }
 

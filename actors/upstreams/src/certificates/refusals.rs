@@ -11,7 +11,7 @@ refusals! {
         Size => 422 "certificate_size" "A chain with its key has at most {CHAIN_BYTES_MAX} bytes.",
         Full => 409 "certificates_full" "There are at most {CERTIFICATES_MAX} certificates; delete one.",
         RateLimited => 409 "certificate_rate_limited" "The authority has asked for a pause; the order is repeated at `renews_at`.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 }

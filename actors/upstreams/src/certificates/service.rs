@@ -9,9 +9,9 @@ use crate::certificates::catalog::CertificateCatalog;
 /// Entity and routes of certificates.
 pub fn service() -> Service {
     let certificates = Permission::of("certificates").read_only();
-    let (path, only) = ("/v1/operator/certificates/{host}", Of::Only("0"));
+    let (path, only) = ("/v2/operator/certificates/{host}", Of::Only("0"));
     let routes = [
-        Route::query::<ListCertificates>("/v1/operator/certificates", only),
+        Route::query::<ListCertificates>("/v2/operator/certificates", only),
         Route::command::<OrderCertificate>(Method::Put, path, only),
         Route::command::<DeleteCertificate>(Method::Delete, path, only),
     ];

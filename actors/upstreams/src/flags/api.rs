@@ -109,6 +109,7 @@ pub struct ListFlags {}
 #[data(version = 2)]
 pub struct FlagList {
     /// At most [`FLAGS_MAX`], by key.
+    #[serde(rename = "items")]
     pub flags: Vec<SetFlag>,
 }
 

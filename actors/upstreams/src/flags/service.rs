@@ -10,9 +10,9 @@ use crate::flags::catalog::FlagCatalog;
 pub fn service() -> Service {
     let flags =
         Permission::of(FLAGS_SCOPE).naming(&["default_variant", "is_disabled", "is_public"]);
-    let (path, only) = ("/v1/operator/flags/{key}", Of::Only("0"));
+    let (path, only) = ("/v2/operator/flags/{key}", Of::Only("0"));
     let routes = [
-        Route::query::<ListFlags>("/v1/operator/flags", only),
+        Route::query::<ListFlags>("/v2/operator/flags", only),
         Route::query::<ReadFlag>(path, only),
         Route::command::<SetFlag>(Method::Put, path, only),
         Route::command::<DeleteFlag>(Method::Delete, path, only),

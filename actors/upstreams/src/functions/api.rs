@@ -165,6 +165,7 @@ pub struct ListFunctions {}
 #[data]
 pub struct FunctionList {
     /// At most [`FUNCTIONS_MAX`], by name.
+    #[serde(rename = "items")]
     pub functions: Vec<FunctionView>,
 }
 
@@ -203,7 +204,7 @@ pub struct ListFunctionVersions {
 #[data]
 pub struct FunctionVersions {
     /// At most [`VERSIONS_MAX`], oldest first.
-    pub versions: Vec<FunctionVersion>,
+    pub items: Vec<FunctionVersion>,
 }
 
 /// A version of a function. It never changes.

@@ -249,7 +249,7 @@ impl Answer<ListFunctionVersions> for FunctionCatalog {
         cx: &Cx<'_>,
     ) -> Result<FunctionVersions, FunctionError> {
         let versions = find(&name, cx)?.versions.into_iter().map(|it| find_version(&name, it, cx));
-        Ok(FunctionVersions { versions: versions.collect::<Result<_, _>>()? })
+        Ok(FunctionVersions { items: versions.collect::<Result<_, _>>()? })
     }
 }
 

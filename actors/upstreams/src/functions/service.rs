@@ -12,13 +12,13 @@ use crate::functions::catalog::FunctionCatalog;
 /// Entity and routes of functions.
 pub fn service() -> Service {
     use Method::{Delete, Put};
-    let (secret, only) = ("/v1/operator/functions/{name}/secrets/{secret}", Of::Only("0"));
+    let (secret, only) = ("/v2/operator/functions/{name}/secrets/{secret}", Of::Only("0"));
     let functions = Permission::of("functions").naming(&["version"]);
     let routes = [
-        Route::query::<ListFunctions>("/v1/operator/functions", only),
-        Route::command::<DeleteFunction>(Delete, "/v1/operator/functions/{name}", only),
-        Route::query::<ListFunctionVersions>("/v1/operator/functions/{name}/versions", only),
-        Route::command::<ActivateFunction>(Put, "/v1/operator/functions/{name}/active", only),
+        Route::query::<ListFunctions>("/v2/operator/functions", only),
+        Route::command::<DeleteFunction>(Delete, "/v2/operator/functions/{name}", only),
+        Route::query::<ListFunctionVersions>("/v2/operator/functions/{name}/versions", only),
+        Route::command::<ActivateFunction>(Put, "/v2/operator/functions/{name}/active", only),
         Route::command::<SetFunctionSecret>(Put, secret, only),
         Route::command::<DeleteFunctionSecret>(Delete, secret, only),
     ];

@@ -133,7 +133,7 @@ fn read_source(upload: Id) -> Step<Catalog> {
 fn list_versions(name: &'static str) -> Step<Catalog> {
     let list = ListFunctionVersions { name: name.into() };
     let uploads = |it: FunctionVersions| -> Vec<_> {
-        it.versions.iter().map(|it| (it.version, it.upload)).collect()
+        it.items.iter().map(|it| (it.version, it.upload)).collect()
     };
     Step::query(&CatalogId::ONLY, &list, uploads, move |catalog: &Catalog| {
         Some(Vec::from_iter(catalog.functions.get(name)?.versions.clone()))

@@ -223,6 +223,7 @@ pub struct ListIdentities {}
 #[derive(Default)]
 pub struct IdentityList {
     /// At most [`IDENTITIES_MAX`], oldest first.
+    #[serde(rename = "items")]
     pub identities: Vec<LinkedIdentity>,
 }
 

@@ -15,14 +15,14 @@ refusals! {
 
     /// Why a valid ID token of a native app yields no ticket.
     pub NonceError {
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
         Spent => 403 "identity_token_used" "This ID token was used already; get another one with a new nonce.",
     }
 
     /// Why a request about an account without a password is refused.
     pub PasswordlessError {
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
         Last => 409 "identity_last" "This identity is the only way to log in; set a password or link another identity first.",
         Foreign => 403 "identity_foreign" "This identity is not linked to your account; log in at the provider with one that is.",

@@ -1,4 +1,4 @@
-//! Registration with an identity in place of a password. It wraps the operation of `POST /v1/accounts`, so the site's mode of
+//! Registration with an identity in place of a password. It wraps the operation of `POST /v2/accounts`, so the site's mode of
 //! registration and its rate limits hold.
 
 use std::marker::PhantomData;
@@ -43,10 +43,10 @@ struct Registration<O> {
     mode: PhantomData<O>,
 }
 
-/// Has `POST /v1/accounts` run the operation `O`, for a password or for the ticket of an identity.
+/// Has `POST /v2/accounts` run the operation `O`, for a password or for the ticket of an identity.
 pub fn register_with<O: RegistrationMode>(services: &mut [Service]) {
     let routes = services.iter_mut().flat_map(|it| &mut it.routes);
-    for plain in routes.filter(|it| (it.method, it.path) == (Method::Post, "/v1/accounts")) {
+    for plain in routes.filter(|it| (it.method, it.path) == (Method::Post, "/v2/accounts")) {
         let mut route = Route::operation::<Registration<O>>(plain.method, plain.path);
         (route.service, route.access, route.permission) =
             (plain.service, plain.access, plain.permission);

@@ -11,10 +11,10 @@ use crate::identities::passwordless::{IssueTemporaryPassword, ReadPasswordStatus
 
 /// Entities, subscriptions and routes of identities.
 pub fn service() -> Service {
-    let (all, one) = ("/v1/me/identities", "/v1/me/identities/{identity}");
-    let log_in = Route::operation::<LogInByIdentity>(Method::Post, "/v1/identity-sessions");
+    let (all, one) = ("/v2/me/identities", "/v2/me/identities/{identity}");
+    let log_in = Route::operation::<LogInByIdentity>(Method::Post, "/v2/identity-sessions");
     let temporary =
-        Route::operation::<IssueTemporaryPassword>(Method::Post, "/v1/me/temporary-password");
+        Route::operation::<IssueTemporaryPassword>(Method::Post, "/v2/me/temporary-password");
     Service::new("identities")
         .needs("accounts")
         .entity::<Identity>()
@@ -33,6 +33,6 @@ pub fn service() -> Service {
         )
         .route(Route::query::<ListIdentities>(all, Of::Caller))
         .route(Route::operation::<Unlink>(Method::Delete, one).named("UnlinkIdentity"))
-        .route(Route::operation::<ReadPasswordStatus>(Method::Get, "/v1/me/password"))
+        .route(Route::operation::<ReadPasswordStatus>(Method::Get, "/v2/me/password"))
         .route(temporary.creates().header("Cookie", "cookie"))
 }

@@ -152,6 +152,7 @@ pub struct ListUpstreams {}
 #[data(version = 2)]
 pub struct UpstreamList {
     /// At most [`UPSTREAMS_MAX`], by name.
+    #[serde(rename = "items")]
     pub upstreams: Vec<StoredUpstream>,
 }
 

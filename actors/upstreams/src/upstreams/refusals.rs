@@ -12,7 +12,7 @@ refusals! {
         Size => 422 "upstream_size" "An upstream has at most {UPSTREAM_BYTES_MAX} bytes; split it.",
         RouteTaken { upstream: String } => 409 "upstream_route_taken" "A route of {upstream} takes the same requests; change host, path or header.",
         Full => 409 "upstreams_full" "There are at most {UPSTREAMS_MAX} upstreams; delete one.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 }

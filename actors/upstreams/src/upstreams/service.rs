@@ -11,13 +11,13 @@ use crate::upstreams::catalog::Catalog;
 /// Entity and routes of upstreams.
 pub fn service() -> Service {
     use Method::{Delete, Post, Put};
-    let (path, only) = ("/v1/operator/upstreams/{name}", Of::Only("0"));
+    let (path, only) = ("/v2/operator/upstreams/{name}", Of::Only("0"));
     let routes = [
-        Route::query::<ListUpstreams>("/v1/operator/upstreams", only),
+        Route::query::<ListUpstreams>("/v2/operator/upstreams", only),
         Route::query::<ReadUpstream>(path, only),
         Route::command::<DeleteUpstream>(Delete, path, only),
-        Route::command::<SetUpstreamRelease>(Put, "/v1/operator/upstreams/{name}/release", only),
-        Route::command::<RollBackUpstream>(Post, "/v1/operator/upstreams/{name}/rollback", only),
+        Route::command::<SetUpstreamRelease>(Put, "/v2/operator/upstreams/{name}/release", only),
+        Route::command::<RollBackUpstream>(Post, "/v2/operator/upstreams/{name}/rollback", only),
     ];
     let upstreams = Permission::of("upstreams").naming(&["version"]);
     // A route can take over any host, and with it the tokens of its clients.

@@ -14,7 +14,7 @@ refusals! {
         Full => 409 "webhooks_full" "There are at most {WEBHOOKS_MAX} webhooks; delete one.",
         Disabled => 409 "webhook_disabled" "The webhook is disabled; enable it first.",
         Locked => 503 "credential_locked" "The secret of the webhook is locked; rotate it.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
     }
 }

@@ -15,12 +15,12 @@ use crate::webhooks::operations::{
     RotateWebhookSecret, TestWebhook,
 };
 
-const WEBHOOK: &str = "/v1/operator/webhooks/{name}";
-const SECRET: &str = "/v1/operator/webhooks/{name}/secret";
-const DELIVERIES: &str = "/v1/operator/webhooks/{name}/deliveries";
-const DELIVERY: &str = "/v1/operator/webhooks/{name}/deliveries/{delivery}";
-const REPLAY: &str = "/v1/operator/webhooks/{name}/deliveries/{delivery}/replay";
-const CHECK: &str = "/v1/operator/write-checks/{subject}";
+const WEBHOOK: &str = "/v2/operator/webhooks/{name}";
+const SECRET: &str = "/v2/operator/webhooks/{name}/secret";
+const DELIVERIES: &str = "/v2/operator/webhooks/{name}/deliveries";
+const DELIVERY: &str = "/v2/operator/webhooks/{name}/deliveries/{delivery}";
+const REPLAY: &str = "/v2/operator/webhooks/{name}/deliveries/{delivery}/replay";
+const CHECK: &str = "/v2/operator/write-checks/{subject}";
 
 /// Entities and routes of webhooks.
 pub fn service() -> Service {
@@ -32,15 +32,15 @@ pub fn service() -> Service {
         Permission::ALL.naming(&["function", "on_failure"]),
     );
     let routes = [
-        Route::query::<ListWebhooks>("/v1/operator/webhooks", only),
+        Route::query::<ListWebhooks>("/v2/operator/webhooks", only),
         Route::query::<ReadWebhook>(WEBHOOK, only),
         Route::command::<DeleteWebhook>(Delete, WEBHOOK, only),
         Route::query::<ReadWebhookSecret>(SECRET, only),
         Route::operation::<RotateWebhookSecret>(Post, SECRET),
-        Route::operation::<TestWebhook>(Post, "/v1/operator/webhooks/{name}/test").creates(),
+        Route::operation::<TestWebhook>(Post, "/v2/operator/webhooks/{name}/test").creates(),
         Route::operation::<ReplayWebhookDelivery>(Post, REPLAY),
-        Route::operation::<ReplayWebhook>(Post, "/v1/operator/webhooks/{name}/replay"),
-        Route::query::<ListWriteChecks>("/v1/operator/write-checks", only),
+        Route::operation::<ReplayWebhook>(Post, "/v2/operator/webhooks/{name}/replay"),
+        Route::query::<ListWriteChecks>("/v2/operator/write-checks", only),
         Route::command::<DeleteWriteCheck>(Delete, CHECK, only),
     ];
     let service = Service::new("webhooks")

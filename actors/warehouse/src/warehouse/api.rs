@@ -275,6 +275,7 @@ pub struct ListSqlReports {}
 #[data]
 pub struct SqlReportList {
     /// At most 100.
+    #[serde(rename = "items")]
     pub reports: Vec<SqlReport>,
 }
 

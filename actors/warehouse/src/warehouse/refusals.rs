@@ -9,9 +9,9 @@ refusals! {
     pub WarehouseError {
         Invalid { field: String, expected: String } => 422 "warehouse_invalid" "The field {field} needs {expected}.",
         Moved => 409 "warehouse_elsewhere" "The warehouse is in another bucket; turn it off first.",
-        // Only stored replies have it.
+        #[retired]
         NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
-        Off => 409 "warehouse_off" "The warehouse is off; give it a bucket at /v1/operator/warehouse.",
+        Off => 409 "warehouse_off" "The warehouse is off; give it a bucket at /v2/operator/warehouse.",
     }
 
     /// Why a report stays as it is.

@@ -15,22 +15,22 @@ use crate::warehouse::state::Warehouse;
 /// Entity and routes of the warehouse.
 pub fn service() -> Service {
     let (own, report, only) =
-        ("/v1/operator/warehouse", "/v1/operator/reports/{name}", Of::Only("0"));
+        ("/v2/operator/warehouse", "/v2/operator/reports/{name}", Of::Only("0"));
     // It sets capture keys, and the account that gets all files.
     let set_up = Route::operation::<SetWarehouse>(Put, own)
         .scope(Permission::ALL.naming(&["owner", "bucket"]));
-    let zone = "/v1/operator/warehouse/zone";
+    let zone = "/v2/operator/warehouse/zone";
     let routes = [
         Route::command::<ReportZone>(Put, zone, only).named("SetReportZone"),
         Route::query::<ReadReportZone>(zone, only),
         Route::query::<ReadWarehouse>(own, only),
         Route::command::<CloseWarehouse>(Delete, own, only),
-        Route::command::<RequestUpkeep>(Post, "/v1/operator/warehouse/upkeeps", only),
-        Route::query::<ListSqlReports>("/v1/operator/reports", only).list("reports"),
+        Route::command::<RequestUpkeep>(Post, "/v2/operator/warehouse/upkeeps", only),
+        Route::query::<ListSqlReports>("/v2/operator/reports", only),
         Route::operation::<SetSqlReport>(Put, report),
         Route::query::<ReadSqlReport>(report, only),
         Route::command::<DeleteSqlReport>(Delete, report, only),
-        Route::command::<RunSqlReport>(Post, "/v1/operator/reports/{name}/runs", only),
+        Route::command::<RunSqlReport>(Post, "/v2/operator/reports/{name}/runs", only),
     ];
     let service = Service::new("warehouse")
         .needs("accounts")

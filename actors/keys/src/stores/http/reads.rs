@@ -47,6 +47,7 @@ pub struct ListEntries {
 #[data]
 pub struct EntryList {
     /// At most 100.
+    #[serde(rename = "items")]
     pub entries: Vec<KeyEntry>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<Binary>,
