@@ -244,7 +244,7 @@ fn a_session_ends_by_its_owner_or_by_itself() {
     world.pass(Duration::from_secs(1));
     assert!(!is_in_force(&world, &other));
     let sessions = world.request(&ann, "GET /v2/me/sessions", "{}").expect("a list");
-    assert_eq!(sessions, json!({ "sessions": [] }));
+    assert_eq!(sessions, json!({ "items": [] }));
 }
 
 #[test]
