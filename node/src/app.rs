@@ -6,12 +6,11 @@ use std::iter::once_with;
 use actors::moderation::registration::{RegisterClosed, RegisterForApproval, RegisterInvited};
 use bench::Bench;
 use client::operate::alerts::{AlertReceivers, AlertRules, Silences};
-use client::operate::export_drive::{ExportDrive, ExportFiles};
+use client::operate::export_drive::Exports;
 use config::{Config, SettingError};
 use drive_sync::SyncFolder;
 use entity::Service;
 use entity::setting::Settings;
-use gateway::nouns::Noun;
 use gateway::site::{Registration, Site};
 use gateway::subcommands::BoxError;
 use import::Import;
@@ -73,9 +72,7 @@ fn tools() -> Plugin {
             Bench::run,
         )
         .command("import", import, Import::run)
-        .command("export-drive", "Saves the drive of an account as a ZIP file.", ExportDrive::run)
-        .command("export-files", "Saves the uploads of an account as a ZIP file.", ExportFiles::run)
-        .nouns(&["alert-rules", "alert-receivers", "silences"].map(|it| Noun::extend(it, &[])))
+        .verbs("users", Exports::run)
         .command("alert-rules", "Manages alerting rules.", AlertRules::run)
         .command(
             "alert-receivers",

@@ -1,4 +1,4 @@
-//! Status of nodes, shards and consumers of events: the bodies of `/v1/operator/nodes`, `shards` and `consumers`.
+//! Status of nodes, shards and consumers of events: the bodies of `/v2/operator/nodes`, `shards` and `consumers`.
 
 use entity::Time;
 use runtime::report::{CopyReport, LedReport};

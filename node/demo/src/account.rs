@@ -50,7 +50,7 @@ impl Account {
     ) -> Result<Self, ApiError> {
         let body = json!({ "handle": handle, "password": PASSWORD });
         let account = api
-            .send(&call(Method::POST, "/v1/operator/accounts", Some(operator_token), Some(body)))
+            .send(&call(Method::POST, "/v2/operator/accounts", Some(operator_token), Some(body)))
             .await?;
         Ok(Self { api: api.clone(), token: text(&account, "token"), user: text(&account, "user") })
     }
@@ -77,7 +77,7 @@ impl Account {
     pub(crate) async fn video(&self, of: Landscape) -> Result<String, DemoError> {
         let bytes = spawn_blocking(move || of.video()).await?;
         let file = self.upload("birds.mkv", bytes, of.description()).await?;
-        self.wait_until_ready(&format!("/v1/videos/{file}")).await?;
+        self.wait_until_ready(&format!("/v2/videos/{file}")).await?;
         Ok(file)
     }
 
@@ -85,7 +85,7 @@ impl Account {
         let upload =
             call(Method::POST, &format!("/files/upload?name={name}"), Some(&self.token), None);
         let file = text(&self.api.upload(&upload, bytes.into()).await?, "file");
-        let path = format!("/v1/me/files/{file}");
+        let path = format!("/v2/me/files/{file}");
         self.put(&path, json!({ "description": about })).await?;
         self.wait_until_ready(&path).await?;
         Ok(file)

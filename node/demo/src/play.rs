@@ -99,12 +99,12 @@ impl<'a> Cast<'a> {
             "links": [{ "label": "Home", "url": format!("https://{}.example", person.handle) }],
             "is_locked": false,
         });
-        account.patch("/v1/me/profile", profile).await?;
+        account.patch("/v2/me/profile", profile).await?;
         Ok(())
     }
 
     async fn follow(&self, follower: &str, user: &str) -> Result<(), DemoError> {
-        let path = format!("/v1/me/following/{}", self.account(user).user);
+        let path = format!("/v2/me/following/{}", self.account(user).user);
         self.account(follower).put(&path, json!({})).await?;
         Ok(())
     }
@@ -134,17 +134,17 @@ impl<'a> Cast<'a> {
         let new = json!({
             "body": post.text, "warning": post.warning, "reply_to": reply_to, "attachments": attachments,
         });
-        let id = text(&author.post("/v1/me/feed", new).await?, "post");
+        let id = text(&author.post("/v2/posts", new).await?, "post");
 
         if let Some(poll) = poll {
-            let path = format!("/v1/polls/{poll}/votes");
+            let path = format!("/v2/polls/{poll}/votes");
             for (choice, (_, voters)) in post.poll.iter().enumerate() {
                 let votes = voters.iter().map(|it| self.account(it));
                 try_join_all(votes.map(|it| it.post(&path, json!({ "choice": choice })))).await?;
             }
         }
         for (reaction, handles) in [("like", &post.likes), ("share", &post.shares)] {
-            let path = format!("/v1/users/{}/posts/{id}/reactions/{reaction}", author.user);
+            let path = format!("/v2/users/{}/posts/{id}/reactions/{reaction}", author.user);
             try_join_all(handles.iter().map(|it| self.account(it).put(&path, json!({})))).await?;
         }
         let published = json!({ "author": author.user, "post": id });
@@ -155,7 +155,7 @@ impl<'a> Cast<'a> {
         }
         let views = json!({ "views": [view] });
         let likers = post.likes.iter().map(|it| self.account(it));
-        try_join_all(likers.map(|it| it.post("/v1/me/views", views.clone()))).await?;
+        try_join_all(likers.map(|it| it.post("/v2/me/views", views.clone()))).await?;
         for answer in &post.answers {
             Box::pin(self.publish(answer, &[], &published)).await?;
         }
@@ -170,7 +170,7 @@ impl<'a> Cast<'a> {
         let choices: Vec<&String> = post.poll.iter().map(|it| &it.0).collect();
         let poll =
             json!({ "question": post.text, "choices": choices, "lasting_seconds": POLL_SECONDS });
-        Ok(Some(text(&self.account(&post.by).post("/v1/polls", poll).await?, "poll")))
+        Ok(Some(text(&self.account(&post.by).post("/v2/polls", poll).await?, "poll")))
     }
 
     async fn talk(&self, chat: &Chat) -> Result<(), ApiError> {
@@ -179,11 +179,11 @@ impl<'a> Cast<'a> {
         let invited: Vec<&str> = others.iter().map(|it| it.user.as_str()).collect();
         let opened = match &chat.name {
             Some(name) => {
-                first.post("/v1/conversations", json!({ "name": name, "invited": invited })).await?
+                first.post("/v2/conversations", json!({ "name": name, "invited": invited })).await?
             }
-            None => first.put(&format!("/v1/me/conversations/{}", invited[0]), json!({})).await?,
+            None => first.put(&format!("/v2/me/conversations/{}", invited[0]), json!({})).await?,
         };
-        let path = format!("/v1/conversations/{}", text(&opened, "conversation"));
+        let path = format!("/v2/conversations/{}", text(&opened, "conversation"));
         if chat.name.is_some() {
             let join = format!("{path}/members");
             try_join_all(others.iter().map(|it| it.post(&join, json!({})))).await?;

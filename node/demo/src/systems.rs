@@ -125,7 +125,7 @@ impl Target<'_> {
     /// Points the webhook of an earlier start at this node, whose port may be another.
     pub(crate) async fn move_webhook(self, api: &Api) -> Result<(), ApiError> {
         let request =
-            |method, body| call(method, "/v1/operator/webhooks/shop", Some(self.token), body);
+            |method, body| call(method, "/v2/operator/webhooks/shop", Some(self.token), body);
         let webhook = match api.send(&request(Method::GET, None)).await {
             Err(ApiError::Refused { status: 404, .. }) => return Ok(()),
             webhook => webhook?,

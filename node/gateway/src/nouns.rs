@@ -1,25 +1,26 @@
-//! Declarations of commands in the form `NOUN VERB`. A verb calls a route, or runs another command.
+//! Declarations of commands in the form `NOUN VERB`. A verb calls a route, unless a plugin
+//! [defines it](crate::Plugin::verbs).
 
-/// A word of the command line, with its verbs. It is left out if the application has none of their routes or commands.
+/// A word of the command line, with its verbs. It is left out if the application has none of them.
 #[derive(Clone, Copy, Debug)]
 pub struct Noun {
     /// The word, such as `users`.
     pub name: &'static str,
     /// One line of help; none if it extends a command.
     pub about: Option<&'static str>,
-    /// Its verbs, in the order of the help.
+    /// Its verbs that call a route, in the order of the help.
     pub verbs: &'static [Verb],
 }
 
-/// The second word of a command.
+/// The second word of a command that calls a route.
 #[derive(Clone, Copy, Debug)]
 #[must_use]
 pub struct Verb {
     /// The word, such as `list`.
     pub name: &'static str,
-    /// What it does.
-    pub target: VerbTarget,
-    /// One line of help, in place of that of its target.
+    /// The method and path of the route.
+    pub route: &'static str,
+    /// One line of help, in place of that of its route.
     pub about: Option<&'static str>,
     /// See [`Verb::takes`].
     pub arguments: Option<&'static str>,
@@ -29,15 +30,6 @@ pub struct Verb {
     pub output: VerbOutput,
     /// Whether it needs `--yes`.
     pub is_irreversible: bool,
-}
-
-/// What a verb does.
-#[derive(Clone, Copy, Debug)]
-pub enum VerbTarget {
-    /// Calls the route with this method and path.
-    Route(&'static str),
-    /// Runs the command line that begins with these words.
-    Command(&'static str),
 }
 
 /// How the reply of a route is printed.
@@ -71,19 +63,19 @@ impl Noun {
         Self { name, about: Some(about), verbs }
     }
 
-    /// More verbs for a command. From then on its help shows only verbs, but it still works without one.
+    /// More verbs for a command.
     pub const fn extend(name: &'static str, verbs: &'static [Verb]) -> Self {
         Self { name, about: None, verbs }
     }
 }
 
 impl Verb {
-    /// Calls a route, such as `PUT /v1/stock/{item}`. The parameters of its path are arguments, and its other fields
+    /// Calls a route, such as `PUT /v2/stock/{item}`. The parameters of its path are arguments, and its other fields
     /// are flags. The help comes from their doc comments.
     pub const fn route(name: &'static str, route: &'static str) -> Self {
         Self {
             name,
-            target: VerbTarget::Route(route),
+            route,
             about: None,
             arguments: None,
             example: "",
@@ -92,24 +84,18 @@ impl Verb {
         }
     }
 
-    /// Runs a command of a plugin, such as `jobs --pause`. That spelling keeps working, but leaves the help.
-    pub const fn command(name: &'static str, words: &'static str) -> Self {
-        Self { target: VerbTarget::Command(words), ..Self::route(name, "") }
-    }
-
     /// Sets its line of help.
     pub const fn about(self, about: &'static str) -> Self {
         Self { about: Some(about), ..self }
     }
 
-    /// Shapes its arguments, separated by spaces. `<field>` is a required argument. For a route, `field=value` fixes a
+    /// Shapes its arguments, separated by spaces. `<field>` is a required argument. `field=value` fixes a
     /// field, and `<field:handle>` takes the handle of an account and sends its id.
-    /// For a command, `field` keeps a flag, and all others are dropped but those for the connection.
     pub const fn takes(self, arguments: &'static str) -> Self {
         Self { arguments: Some(arguments), ..self }
     }
 
-    /// Sets the arguments of its example. A command brings its examples along.
+    /// Sets the arguments of its example.
     pub const fn example(self, example: &'static str) -> Self {
         Self { example, ..self }
     }

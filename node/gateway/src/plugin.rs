@@ -46,6 +46,8 @@ pub struct Contents {
     pub dev_help: Vec<&'static str>,
     /// See [`Plugin::nouns`].
     pub nouns: Vec<Noun>,
+    /// See [`Plugin::verbs`].
+    pub verbs: Vec<(&'static str, Subcommands)>,
     /// Commands of the program.
     pub commands: Vec<Subcommands>,
     /// Worker processes, by the first argument that starts them.
@@ -156,9 +158,21 @@ impl Plugin {
         self
     }
 
-    /// Adds commands in the form `NOUN VERB`, which are derived from routes or from other commands.
+    /// Adds commands in the form `NOUN VERB`, which are derived from routes.
     pub fn nouns(mut self, nouns: &[Noun]) -> Self {
         self.contents.nouns.extend(nouns);
+        self
+    }
+
+    /// Adds each variant of an enum as a verb of a [noun](Self::nouns). Only their owner can read the files that they
+    /// create.
+    pub fn verbs<A, F, E>(mut self, noun: &'static str, run: fn(A) -> F) -> Self
+    where
+        A: Subcommand + 'static,
+        F: Future<Output = Result<(), E>> + 'static,
+        E: Into<BoxError>,
+    {
+        self.contents.verbs.push((noun, Subcommands::all(run)));
         self
     }
 
@@ -230,6 +244,7 @@ impl Contents {
             dev,
             dev_help,
             nouns,
+            verbs,
             commands,
             processes,
             log_layers,
@@ -241,6 +256,7 @@ impl Contents {
         self.dev.extend(dev);
         self.dev_help.extend(dev_help);
         self.nouns.extend(nouns);
+        self.verbs.extend(verbs);
         self.commands.extend(commands);
         self.processes.extend(processes);
         self.log_layers.extend(log_layers);

@@ -9,7 +9,7 @@ use clap::{ArgMatches, Command, FromArgMatches, Subcommand};
 use clap_complete::{Shell, generate};
 use gateway::composition::{CompositionError, check_unique};
 use gateway::plugin::Contents;
-use gateway::subcommands::{BoxError, Subcommands, variants};
+use gateway::subcommands::{BoxError, variants};
 use rustix::fs::Mode;
 use rustix::process::umask;
 use server::commands::backups::Backups;
@@ -26,6 +26,9 @@ const EXAMPLES: &str = "\
 Examples:
   roost dev
   roost node --peers a:7400,b:7400,c:7400 --secret-file secret";
+
+/// The umask of commands: data, secrets and keys are for their owner only.
+const OWNER_ONLY: Mode = Mode::RWXG.union(Mode::RWXO);
 
 /// The commands that need the services and settings of a node.
 #[derive(Debug, Subcommand)]
@@ -61,8 +64,9 @@ pub(crate) fn run(mut app: App) -> Result<ExitCode, BoxError> {
 /// The command line as help and completions show it.
 pub(crate) fn shown(app: App, mut plugins: Contents) -> Result<Command, BoxError> {
     let (root, commands, nouns) = (root(&app), define(&app, &plugins)?, take(&mut plugins.nouns));
+    let verbs = take(&mut plugins.verbs);
     let program = app.assemble(plugins)?;
-    let tree = Tree::new(root, &commands, &nouns, program.services());
+    let tree = Tree::new(root, &commands, &nouns, &verbs, program.services());
     Ok(ProgramName::of(&commands, &nouns).in_help(tree.definition))
 }
 
@@ -72,7 +76,7 @@ fn root(app: &App) -> Command {
     app.help.clone().subcommand_required(true).arg_required_else_help(true).after_help(examples)
 }
 
-/// The program with the commands as their plugins spell them.
+/// The program with its commands, but without the nouns.
 fn define(app: &App, plugins: &Contents) -> Result<Command, CompositionError> {
     let mut commands = variants::<NodeCommand>();
     commands.extend(plugins.commands.iter().flat_map(|it| (it.define)()));
@@ -98,23 +102,16 @@ async fn dispatch_verb(
     commands: Command,
     refusal: clap::Error,
 ) -> Result<(), BoxError> {
-    let mut words = std::env::args_os().skip(1).skip_while(|it| it == "help");
-    let (first, second) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let (root, nouns, all) = (root(&app), take(&mut plugins.nouns), take(&mut plugins.commands));
+    let first = std::env::args_os().skip(1).find(|it| it != "help").unwrap_or_default();
+    let (root, nouns, verbs) = (root(&app), take(&mut plugins.nouns), take(&mut plugins.verbs));
     let program = app.assemble(plugins)?;
-    // Schemas take time, so a line that names a noun defines no other.
+    // Schemas take time, so a line that names a noun or a command defines no other noun.
     let named: Vec<_> = nouns.iter().copied().filter(|it| first == it.name).collect();
-    let needed = if named.is_empty() { &nouns } else { &named };
-    let Tree { definition, actions } = Tree::new(root, &commands, needed, program.services());
+    let is_named = !named.is_empty() || commands.find_subcommand(&first).is_some();
+    let needed = if is_named { &named } else { &nouns };
+    let Tree { definition, actions } =
+        Tree::new(root, &commands, needed, &verbs, program.services());
     let mut definition = ProgramName::of(&commands, &nouns).in_help(definition);
-
-    // A spelling that the help does not show keeps its own errors and help.
-    let lacks_verb = second.as_encoded_bytes().starts_with(b"-") && refusal.use_stderr();
-    if commands.find_subcommand(&first).is_some()
-        && (lacks_verb || definition.find_subcommand(&first).is_none())
-    {
-        refusal.exit();
-    }
 
     let (line, name) = (definition.get_matches_mut(), commands.get_name());
     let (noun, given) = line.subcommand().expect("a command is required");
@@ -124,33 +121,24 @@ async fn dispatch_verb(
         generate(*shell, &mut definition, name, &mut script);
         return Ok(io::stdout().write_all(&script)?);
     }
-    let Some((verb, given)) = given.subcommand() else { refusal.exit() };
-    match actions.get(&(noun, verb)) {
-        Some(Action::Route(route)) => route.run(given).await,
-        Some(Action::Command(command)) => {
-            let line = commands
-                .clone()
-                .get_matches_from([vec![name.into()], command.line(given)].concat());
-            let Some(command) = prepare(&all, &line) else { refusal.exit() };
-            (command.run)(&line).await
+    let Some((verb, arguments)) = given.subcommand() else { refusal.exit() };
+    match actions.get(&(noun, verb.to_owned())) {
+        Some(Action::Route(route)) => route.run(arguments).await,
+        Some(Action::Plugin(verbs)) => {
+            umask(OWNER_ONLY);
+            (verbs.run)(given).await
         }
         None => refusal.exit(),
     }
 }
 
-/// Sets the umask for the command of a line, and returns that command if it is a plugin's.
-fn prepare<'a>(all: &'a [Subcommands], line: &ArgMatches) -> Option<&'a Subcommands> {
-    let is_named = |it: &Command| line.subcommand_name() == Some(it.get_name());
-    let command = all.iter().find(|it| (it.define)().iter().any(is_named));
-    // Data, secrets and keys are for their owner only.
-    if !command.is_some_and(|it| it.keeps_umask) {
-        umask(Mode::RWXG | Mode::RWXO);
-    }
-    command
-}
-
 async fn dispatch(app: App, plugins: Contents, line: ArgMatches) -> Result<(), BoxError> {
-    if let Some(command) = prepare(&plugins.commands, &line) {
+    let is_named = |it: &Command| line.subcommand_name() == Some(it.get_name());
+    let command = plugins.commands.iter().find(|it| (it.define)().iter().any(is_named));
+    if !command.is_some_and(|it| it.keeps_umask) {
+        umask(OWNER_ONLY);
+    }
+    if let Some(command) = command {
         return (command.run)(&line).await;
     }
     let demo = app.demo;

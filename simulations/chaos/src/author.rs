@@ -35,15 +35,6 @@ pub(crate) struct Person {
     pub(crate) user: String,
 }
 
-/// Where posts are listed, newest first.
-struct List {
-    path: String,
-    /// What its pages call the posts.
-    items: &'static str,
-    /// The parameter that says where a page begins.
-    from: &'static str,
-}
-
 impl Person {
     /// Gets an account.
     pub(crate) async fn register(
@@ -52,7 +43,7 @@ impl Person {
         handle: &str,
     ) -> Result<Self, ChaosError> {
         let body = json!({ "handle": handle, "password": PASSWORD });
-        let (path, key) = ("/v1/accounts".to_owned(), format!("account-{handle}"));
+        let (path, key) = ("/v2/accounts".to_owned(), format!("account-{handle}"));
         let made = anybody.must(urls, &Call { method: Method::POST, path, key, body }).await?;
         let text = |field: &str| made[field].as_str().unwrap_or_default().to_owned();
         Ok(Self { client: anybody.with(&text("token")), user: text("user") })
@@ -60,7 +51,7 @@ impl Person {
 
     /// Follows another user.
     pub(crate) async fn follow(&self, urls: &[String], whom: &Self) -> Result<(), ChaosError> {
-        let path = format!("/v1/me/following/{}", whom.user);
+        let path = format!("/v2/me/following/{}", whom.user);
         let (key, body) = (format!("follow-{}", whom.user), json!({}));
         let call = Call { method: Method::PUT, path, key, body };
         self.client.must(urls, &call).await.map(drop)
@@ -70,22 +61,22 @@ impl Person {
     pub(crate) fn publication(number: usize, text: &str) -> Call {
         Call {
             method: Method::POST,
-            path: "/v1/me/feed".to_owned(),
+            path: "/v2/posts".to_owned(),
             key: format!("post-{number}"),
             body: json!({ "body": text }),
         }
     }
 
-    /// The texts of a list, oldest first.
-    async fn texts(&self, urls: &[String], list: &List) -> Result<Vec<String>, ChaosError> {
+    /// The texts of a list of posts, oldest first. Its path ends in `?` or `&`.
+    async fn texts(&self, urls: &[String], path: &str) -> Result<Vec<String>, ChaosError> {
         let (mut texts, mut next) = (Vec::new(), String::new());
         loop {
-            let call = Call::get(format!("{}?limit=100{next}", list.path));
+            let call = Call::get(format!("{path}limit=100{next}"));
             let page = self.client.must(urls, &call).await?;
-            let items = page[list.items].as_array().map_or(&[][..], |it| it);
+            let items = page["items"].as_array().map_or(&[][..], |it| it);
             texts.extend(items.iter().map(|it| it["body"].as_str().unwrap_or_default().to_owned()));
             match page["next"].as_str() {
-                Some(place) => next = format!("&{}={place}", list.from),
+                Some(cursor) => next = format!("&cursor={cursor}"),
                 None => break,
             }
         }
@@ -138,8 +129,7 @@ impl Author {
 
     /// The texts of all posts, oldest first.
     pub(crate) async fn found(&self, urls: &[String]) -> Result<Vec<String>, ChaosError> {
-        let path = format!("/v1/users/{}/posts", self.person.user);
-        self.person.texts(urls, &List { path, items: "posts", from: "before" }).await
+        self.person.texts(urls, &format!("/v2/posts?author={}&", self.person.user)).await
     }
 }
 
@@ -161,9 +151,8 @@ impl Reader {
     /// Says what of each author is in the feed, as soon as all that was acknowledged is, or cannot be
     /// expected any more.
     pub(crate) async fn fill(&self, urls: &[String], walls: &mut [Wall]) -> Result<(), ChaosError> {
-        let list = List { path: "/v1/me/feed".to_owned(), items: "items", from: "cursor" };
         for _ in 0..DELIVERY_MAX.as_millis() / POLL_INTERVAL.as_millis() {
-            let texts = self.0.texts(urls, &list).await?;
+            let texts = self.0.texts(urls, "/v2/me/feed?").await?;
             for wall in &mut *walls {
                 let own = format!(" of author {}", wall.author);
                 wall.delivered = texts.iter().filter(|it| it.ends_with(&own)).cloned().collect();

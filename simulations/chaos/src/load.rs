@@ -196,7 +196,7 @@ impl Worker {
         act: Act,
         missed: &mut BTreeMap<String, u64>,
     ) -> Operation {
-        let path = format!("/v1/operator/probes/{}", self.probe);
+        let path = format!("/v2/operator/probes/{}", self.probe);
         let call = match &act {
             Act::Write(value) => {
                 let (key, body) = (format!("{:x}-{value}", self.probe), json!({ "value": value }));

@@ -140,8 +140,8 @@ impl Operator {
     }
 
     async fn list(&self, url: &str, name: &str) -> Result<Vec<Value>, String> {
-        let answer = self.get(url, &format!("/v1/operator/{name}")).await?;
-        answer[name]
+        let answer = self.get(url, &format!("/v2/operator/{name}")).await?;
+        answer["items"]
             .as_array()
             .cloned()
             .ok_or_else(|| format!("there is no list of {name}: {answer}"))

@@ -185,12 +185,12 @@ async fn list(asking: &Asking, noun: &str, columns: &str) -> Result<(), OperateE
     let field = noun.trim_start_matches("alert-");
     let head: Vec<_> = columns.split(' ').filter_map(|it| it.rsplit('/').next()).collect();
     let mut table = Table::new(&head);
-    for item in read::<Vec<Value>>(&answer[field])? {
+    for item in read::<Vec<Value>>(&answer["items"])? {
         let values = columns.split(' ').map(|it| it.split('/').fold(&item, |at, name| &at[name]));
         table.row(values.map(cell).collect());
     }
     print(asking, &answer, &table.to_string());
     let remedy = format!("There are no {field}. `roost {noun} set --help` shows how to add one.");
-    hint(asking, &answer[field], &remedy);
+    hint(asking, &answer["items"], &remedy);
     Ok(())
 }

@@ -27,10 +27,11 @@ pub struct Asking {
     #[arg(long, value_name = "FILE")]
     ca_file: Option<PathBuf>,
     /// File with a key or the operator token, in place of the login.
-    #[arg(long, value_name = "FILE", conflicts_with = "secret_file")]
+    #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    #[command(flatten)]
-    proof: Proof,
+    /// A file with settings, as `roost node` takes it: it may name the one with the secret.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
     /// Prints JSON instead of a table.
     #[arg(long)]
     pub json: bool,
@@ -80,7 +81,7 @@ impl Asking {
         name: &str,
     ) -> Result<(Value, Vec<T>), OperateError> {
         let answer = self.send(Method::GET, name, None).await?;
-        let list = serde_json::from_value(answer[name].clone());
+        let list = serde_json::from_value(answer["items"].clone());
         Ok((answer, list.map_err(OperateError::Answer)?))
     }
 
@@ -104,7 +105,7 @@ impl Asking {
         name: &str,
         body: Option<Value>,
     ) -> Result<Value, OperateError> {
-        self.request(method, format!("/v1/operator/{name}"), body).await
+        self.request(method, format!("/v2/operator/{name}"), body).await
     }
 
     /// Sends a request to any path, as the operator.
@@ -129,7 +130,7 @@ impl Asking {
         key: &str,
     ) -> Result<Value, OperateError> {
         let Connection { api, access } = self.connection()?;
-        let (path, token) = (format!("/v1/operator/{name}"), Some(access.token.clone()));
+        let (path, token) = (format!("/v2/operator/{name}"), Some(access.token.clone()));
         let call =
             Call { method: Method::POST, path, token, key: key.to_owned(), body: Some(body) };
         let result = api.send(&call).await;
@@ -168,12 +169,13 @@ impl Asking {
         if let Some(connection) = self.connection.get() {
             return Ok(connection);
         }
-        let token = match (&self.token_file, self.proof.file()?) {
+        let proof = Proof::of_settings(self.config.clone());
+        let token = match (&self.token_file, proof.file()?) {
             (Some(file), _) => Some(read_token(file)?),
             (None, Some(secret)) => Some(Proof::of(secret).token()?.text().to_owned()),
             (None, None) => None,
         };
-        let to = self.to.clone().or(self.proof.node()?);
+        let to = self.to.clone().or(proof.node()?);
         let access = Access::find(Role::Operator, to.as_slice(), self.ca_file.as_deref(), token)?;
         let mut connection = Connection::new(access)?;
         if let Some(answer_max) = self.answer_max {

@@ -1,7 +1,7 @@
 //! `roost audit-log search`: searches the audit log.
 
 use axum::http::Method;
-use clap::Args;
+use clap::{Args, Subcommand};
 use entity::Time;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -14,9 +14,16 @@ use super::table::{Table, or_dash};
 /// Most entries of a page that the route gives.
 const PAGE_MAX: usize = 100;
 
-/// Searches the changes that operators have made, the newest first.
+/// The verbs of `roost audit-log`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum AuditLog {
+    /// Searches the changes that operators have made, the newest first.
+    #[command(after_help = EXAMPLES)]
+    Search(Audit),
+}
+
+/// A search of the audit log.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
 pub struct Audit {
     /// Text that occurs in a field of the entry, in any case.
     text: Option<String>,
@@ -47,7 +54,7 @@ Examples:
 
 #[derive(Deserialize)]
 struct Entry {
-    at: Time,
+    created_at: Time,
     who: String,
     address: String,
     operation: String,
@@ -55,19 +62,26 @@ struct Entry {
     target: String,
 }
 
-impl Audit {
-    /// Prints the entries.
+impl AuditLog {
+    /// Does what the command says.
     ///
     /// # Errors
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
+        let Self::Search(audit) = self;
+        audit.run().await
+    }
+}
+
+impl Audit {
+    async fn run(self) -> Result<(), OperateError> {
         let (limit, mut entries, mut next) = (self.limit as usize, Vec::new(), None);
         // A page may be empty although older entries match.
         loop {
             let path = self.path(next, PAGE_MAX.min(limit - entries.len()));
             let page = self.asking.send(Method::GET, &path, None).await?;
-            entries.extend(read::<Vec<Value>>(&page["entries"])?);
+            entries.extend(read::<Vec<Value>>(&page["items"])?);
             next = read(&page["next"])?;
             if next.is_none() || entries.len() >= limit {
                 break;
@@ -75,11 +89,18 @@ impl Audit {
         }
         let mut table = Table::new(&["time", "who", "from", "operation", "result", "target"]);
         for entry in &entries {
-            let Entry { at, who, address, operation, result, target } = read(entry)?;
-            table.row(vec![moment::shown(at), who, address, operation, result, or_dash(&target)]);
+            let Entry { created_at, who, address, operation, result, target } = read(entry)?;
+            table.row(vec![
+                moment::shown(created_at),
+                who,
+                address,
+                operation,
+                result,
+                or_dash(&target),
+            ]);
         }
         let text = if entries.is_empty() { "No entry matches.".into() } else { table.to_string() };
-        print(&self.asking, &json!({ "entries": entries, "next": next }), &text);
+        print(&self.asking, &json!({ "items": entries, "next": next }), &text);
         if next.is_some() {
             eprintln!("roost: older entries may match too; raise --limit, or use --until");
         }

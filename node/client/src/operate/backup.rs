@@ -3,37 +3,39 @@
 use std::path;
 
 use axum::http::Method;
-use clap::Args;
+use clap::Subcommand;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::asking::OperateError;
+use super::asking::{Asking, OperateError};
 use super::progress::{Waiting, print, read};
 use super::table::{bytes, escaped};
 
 const PATH: &str = "backups";
 
-/// Makes a backup of rows and blobs while the cluster serves. Without a target it shows the newest one, and the schedule.
-#[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
-pub struct Backup {
-    /// A folder on the machine of the node that is asked, or `s3://bucket/prefix`. Only what is not there yet is written.
-    target: Option<String>,
-    /// Reads all of the target first, and writes again what is damaged.
-    #[arg(long, requires = "target")]
-    verify: bool,
-    /// Removes the backups in the target that are older than this.
-    #[arg(long, value_name = "DAYS", requires = "target")]
-    keep_days: Option<u32>,
-    #[command(flatten)]
-    waiting: Waiting,
+/// The verbs of `roost backups` that ask a cluster for its backups.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Backups {
+    /// Makes a backup while the cluster serves.
+    #[command(after_help = "Examples:\n  roost backups create /mnt/backup/roost\n  \
+        roost backups create s3://backups/roost --verify --keep-days 30")]
+    Create {
+        /// A folder on the machine of the node that is asked, or `s3://bucket/prefix`. Only what is not there yet is written.
+        target: String,
+        /// Reads all of the target first, and writes again what is damaged.
+        #[arg(long)]
+        verify: bool,
+        /// Removes the backups in the target that are older than this.
+        #[arg(long, value_name = "DAYS")]
+        keep_days: Option<u32>,
+        /// The cluster, and whether to wait.
+        #[command(flatten)]
+        waiting: Waiting,
+    },
+    /// Shows the newest backup, and the one that is running.
+    #[command(after_help = "Examples:\n  roost backups status")]
+    Status(Asking),
 }
-
-const EXAMPLES: &str = "\
-Examples:
-  roost backups create /mnt/backup/roost
-  roost backups create s3://backups/roost --verify --keep-days 30
-  roost backups status";
 
 #[derive(Deserialize)]
 pub(super) struct View {
@@ -71,20 +73,24 @@ struct Failure {
     detail: String,
 }
 
-impl Backup {
+impl Backups {
     /// Does what the command says.
     ///
     /// # Errors
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
-        let Self { target, verify, keep_days, waiting } = self;
-        let Some(target) = target else {
-            let answer = waiting.asking.send(Method::GET, PATH, None).await?;
-            print(&waiting.asking, &answer, &read::<View>(&answer)?.overview());
-            return Ok(());
+        let (order, waiting) = match self {
+            Self::Create { target, verify, keep_days, waiting } => (
+                json!({ "target": absolute(target), "verify": verify, "keep_days": keep_days }),
+                waiting,
+            ),
+            Self::Status(asking) => {
+                let answer = asking.send(Method::GET, PATH, None).await?;
+                print(&asking, &answer, &read::<View>(&answer)?.overview());
+                return Ok(());
+            }
         };
-        let order = json!({ "target": absolute(target), "verify": verify, "keep_days": keep_days });
         let begun = waiting.asking.send(Method::POST, PATH, Some(order)).await?;
         let (answer, _) = waiting.follow(PATH, begun, View::progress).await?;
         let View { last, warnings, .. } = read(&answer)?;

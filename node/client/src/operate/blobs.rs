@@ -14,16 +14,16 @@ const PATH: &str = "blob-store/location";
 
 /// Shows where the blobs of files and objects are kept, and which have too few copies; moves them.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 pub struct Blobs {
     #[command(subcommand)]
-    command: Option<Command>,
-    #[command(flatten)]
-    asking: Asking,
+    command: Command,
 }
 
 #[derive(Clone, Debug, Subcommand)]
 enum Command {
+    /// Shows the copies of blobs on the nodes.
+    #[command(after_help = "Examples:\n  roost blobs status\n  roost blobs status --json")]
+    Status(Asking),
     /// Moves all blobs to another store while the cluster serves, and returns when they are there.
     #[command(
         after_help = "Examples:\n  roost blobs move place\n  roost blobs move nodes --no-wait"
@@ -36,11 +36,6 @@ enum Command {
         waiting: Waiting,
     },
 }
-
-const EXAMPLES: &str = "\
-Examples:
-  roost blobs status
-  roost blobs status --json";
 
 #[derive(Deserialize)]
 struct View {
@@ -64,8 +59,8 @@ impl Blobs {
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let (answer, asking) = match self.command {
-            None => (self.asking.send(Method::GET, PATH, None).await?, self.asking),
-            Some(Command::Move { location, waiting }) => {
+            Command::Status(asking) => (asking.send(Method::GET, PATH, None).await?, asking),
+            Command::Move { location, waiting } => {
                 let begun = waiting.asking.put(PATH, json!({ "location": location })).await?;
                 let progress = |it: &View| {
                     let cancelled = || {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use boot::world;
-use clap::Args;
+use clap::Subcommand;
 use entity::Time;
 
 use super::asking::{Asking, OperateError};
@@ -12,14 +12,18 @@ use super::progress::hint;
 use super::table::{Table, or_dash};
 use crate::status::ConsumerStatus;
 
-/// Shows the consumers of events and their lag; with a consumer, its position in each shard.
-#[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
-pub struct Consumers {
-    /// The consumer to look into, such as archive.
-    consumer: Option<String>,
-    #[command(flatten)]
-    asking: Asking,
+/// The verbs of `roost event-consumers`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Consumers {
+    /// Shows the consumers of events and their lag; with a consumer, its position in each shard.
+    #[command(after_help = EXAMPLES)]
+    List {
+        /// The consumer to look into, such as archive.
+        consumer: Option<String>,
+        /// The cluster.
+        #[command(flatten)]
+        asking: Asking,
+    },
 }
 
 const EXAMPLES: &str = "\
@@ -36,12 +40,13 @@ impl Consumers {
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
-        let (answer, consumers) = self.asking.list::<ConsumerStatus>("consumers").await?;
-        hint(&self.asking, &answer["consumers"], "No consumer has stored a position yet.");
-        let text = if self.asking.json {
+        let Self::List { consumer, asking } = self;
+        let (answer, consumers) = asking.list::<ConsumerStatus>("consumers").await?;
+        hint(&asking, &answer["items"], "No consumer has stored a position yet.");
+        let text = if asking.json {
             format!("{answer}\n")
         } else {
-            let table = match &self.consumer {
+            let table = match &consumer {
                 None => summary(&consumers, world::now()),
                 Some(name) => positions(name, &consumers, world::now()),
             };

@@ -1,58 +1,60 @@
-//! `roost crawls`: starts a crawl and shows its progress; lists and steers crawls.
+//! `roost crawls`: starts a crawl and shows its progress; lists crawls.
 
 use axum::http::Method;
-use clap::Args;
+use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::asking::OperateError;
+use super::asking::{Asking, OperateError};
 use super::moves::word;
 use super::progress::{Waiting, hint, print, read};
 use super::table::Table;
 
-/// Crawls from some URLs, and shows the progress. It fails unless the crawl ends with a page. Without a URL it lists the crawls.
+/// The verbs of `roost crawls` that show progress.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Crawls {
+    /// Lists the crawls with their progress.
+    #[command(after_help = "Examples:\n  roost crawls list")]
+    List(Asking),
+    /// Crawls from some URLs, and shows the progress. It fails unless the crawl ends with a page.
+    #[command(after_help = "Examples:\n  \
+        roost crawls start https://example.com/docs/ --scope folder --search --archive anna web")]
+    Start(Box<Crawl>),
+}
+
+/// A crawl to start.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
 pub struct Crawl {
     /// Where the crawl begins.
-    #[arg(value_name = "URL")]
+    #[arg(value_name = "URL", required = true)]
     seeds: Vec<String>,
     /// Which links are followed; `host` by default.
-    #[arg(long, requires = "seeds", value_parser = ["folder", "host", "domain", "any"])]
+    #[arg(long, value_parser = ["folder", "host", "domain", "any"])]
     scope: Option<String>,
     /// Most links from a seed to a page; 50 by default.
-    #[arg(long, requires = "seeds", value_name = "LINKS")]
+    #[arg(long, value_name = "LINKS")]
     depth: Option<u32>,
     /// Most pages; 100,000 by default.
-    #[arg(long, requires = "seeds", value_name = "COUNT")]
+    #[arg(long, value_name = "COUNT")]
     pages: Option<u32>,
     /// Pause between two requests to a host; 1,000 by default.
-    #[arg(long, requires = "seeds", value_name = "MS")]
+    #[arg(long, value_name = "MS")]
     pause_ms: Option<u32>,
     /// Lets everyone find the pages by search.
-    #[arg(long, requires = "seeds")]
+    #[arg(long)]
     search: bool,
     /// Writes WARC files to this bucket of this account.
-    #[arg(long, requires = "seeds", num_args = 2, value_names = ["HANDLE", "BUCKET"], value_parser = word)]
+    #[arg(long, num_args = 2, value_names = ["HANDLE", "BUCKET"], value_parser = word)]
     archive: Vec<String>,
     /// Also archives the pictures, styles, scripts and fonts of the pages.
     #[arg(long, requires = "archive")]
     requisites: bool,
     /// Also fetches addresses that look like a crawler trap.
-    #[arg(long, requires = "seeds")]
+    #[arg(long)]
     follow_traps: bool,
-    /// Pauses, resumes, cancels or deletes a crawl.
-    #[arg(long, conflicts_with = "seeds", num_args = 2, value_names = ["paused|running|cancelled|deleted", "ID"], value_parser = word)]
-    set: Vec<String>,
     #[command(flatten)]
     waiting: Waiting,
 }
-
-const EXAMPLES: &str = "\
-Examples:
-  roost crawls start https://example.com/docs/ --scope folder --search --archive anna web
-  roost crawls list
-  roost crawls pause 0000000000000g000000000001";
 
 #[derive(Deserialize)]
 struct CrawlView {
@@ -73,31 +75,28 @@ struct Counts {
     skipped: u64,
 }
 
-impl Crawl {
+impl Crawls {
     /// Does what the command says.
     ///
     /// # Errors
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
-        let asking = &self.waiting.asking;
-        let answer = match &self.set[..] {
-            [state, id] if state == "deleted" => {
-                let answer = asking.send(Method::DELETE, &format!("crawls/{id}"), None).await?;
-                print(asking, &answer, "The crawl is deleted.");
-                return Ok(());
-            }
-            [state, id] => {
-                asking.put(&format!("crawls/{id}/state"), json!({ "state": state })).await?
-            }
-            _ if self.seeds.is_empty() => return self.list().await,
-            _ => self.start().await?,
-        };
+        match self {
+            Self::List(asking) => list(&asking).await,
+            Self::Start(crawl) => crawl.run().await,
+        }
+    }
+}
+
+impl Crawl {
+    async fn run(&self) -> Result<(), OperateError> {
+        let (asking, answer) = (&self.waiting.asking, self.start().await?);
         let view: CrawlView = read(&answer)?;
         let summary = format!("Crawl {} is {}: {}.", view.crawl, view.state, view.progress());
         // It may have words of a site.
         let reason = view.reason.map(|it| it.replace(char::is_control, " "));
-        if self.seeds.is_empty() || matches!(&*view.state, "running" | "done") {
+        if matches!(&*view.state, "running" | "done") {
             print(asking, &answer, &format!("{summary}\n{}", reason.unwrap_or_default()));
             return Ok(());
         }
@@ -113,7 +112,7 @@ impl Crawl {
             "archives_requisites": self.requisites.then_some(true), "follows_traps": self.follow_traps.then_some(true) });
         body.as_object_mut().expect("it is made as one").retain(|_, it| !it.is_null());
         if let [handle, bucket] = &self.archive[..] {
-            let owner = asking.request(Method::GET, format!("/v1/handles/{handle}"), None).await?;
+            let owner = asking.request(Method::GET, format!("/v2/handles/{handle}"), None).await?;
             body["archive"] = json!({ "owner": owner["user"], "bucket": bucket });
         }
         let started = asking.send(Method::POST, "crawls", Some(body)).await?;
@@ -121,22 +120,18 @@ impl Crawl {
         let progress = |it: &CrawlView| Ok((it.state == "running").then(|| it.progress()));
         Ok(self.waiting.follow(&path, started, progress).await?.0)
     }
+}
 
-    async fn list(&self) -> Result<(), OperateError> {
-        let (answer, crawls) = self.waiting.asking.list::<CrawlView>("crawls").await?;
-        let mut table = Table::new(&["crawl", "state", "seed", "progress"]);
-        for it in crawls {
-            let progress = it.progress();
-            table.row(vec![it.crawl, it.state, it.seed.replace(char::is_control, " "), progress]);
-        }
-        print(&self.waiting.asking, &answer, &table.to_string());
-        hint(
-            &self.waiting.asking,
-            &answer["crawls"],
-            "There are no crawls. Start one with `roost crawls start URL`.",
-        );
-        Ok(())
+async fn list(asking: &Asking) -> Result<(), OperateError> {
+    let (answer, crawls) = asking.list::<CrawlView>("crawls").await?;
+    let mut table = Table::new(&["crawl", "state", "seed", "progress"]);
+    for it in crawls {
+        let progress = it.progress();
+        table.row(vec![it.crawl, it.state, it.seed.replace(char::is_control, " "), progress]);
     }
+    print(asking, &answer, &table.to_string());
+    hint(asking, &answer["items"], "There are no crawls. Start one with `roost crawls start URL`.");
+    Ok(())
 }
 
 impl CrawlView {

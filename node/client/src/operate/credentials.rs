@@ -1,7 +1,7 @@
 //! `roost credentials status`: whether all credentials are sealed under the current key, and which ones no key opens.
 
 use axum::http::Method;
-use clap::Args;
+use clap::Subcommand;
 use cluster::credentials::{LockedCredential, LockedCredentials};
 use entity::Id;
 use serde_json::{Value, json};
@@ -10,12 +10,12 @@ use super::asking::{Asking, OperateError};
 use super::progress::{print, read};
 use super::table::Table;
 
-/// Shows whether stored credentials are sealed; lists those that have to be issued anew.
-#[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
-pub struct Credentials {
-    #[command(flatten)]
-    asking: Asking,
+/// The verbs of `roost credentials`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Credentials {
+    /// Shows whether stored credentials are sealed; lists those that have to be issued anew.
+    #[command(after_help = EXAMPLES)]
+    Status(Asking),
 }
 
 const EXAMPLES: &str = "\
@@ -30,9 +30,10 @@ impl Credentials {
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
+        let Self::Status(asking) = self;
         let (mut all, mut next) = (LockedCredentials::default(), Some("credentials".to_owned()));
         while let Some(name) = next {
-            let page: LockedCredentials = read(&self.asking.send(Method::GET, &name, None).await?)?;
+            let page: LockedCredentials = read(&asking.send(Method::GET, &name, None).await?)?;
             all.credentials.extend(page.credentials);
             all.pending_shards.extend(page.pending_shards);
             next = page.next.map(|it| format!("credentials?cursor={it}"));
@@ -40,28 +41,24 @@ impl Credentials {
         all.pending_shards.sort_unstable();
         all.pending_shards.dedup();
         // Receivers of alerts are not in the shards, because they have to work without a quorum.
-        let receivers: Vec<Value> =
-            match self.asking.send(Method::GET, "alert-receivers", None).await {
-                Err(OperateError::Refused(why)) if why.starts_with("scope_missing") => {
-                    eprintln!("Receivers of alerts were not checked: {why}");
-                    Vec::new()
-                }
-                answer => read(&answer?["receivers"])?,
-            };
+        let receivers: Vec<Value> = match asking.send(Method::GET, "alert-receivers", None).await {
+            Err(OperateError::Refused(why)) if why.starts_with("scope_missing") => {
+                eprintln!("Receivers of alerts were not checked: {why}");
+                Vec::new()
+            }
+            answer => read(&answer?["items"])?,
+        };
         for receiver in receivers.iter().filter(|it| it["is_locked"] == true) {
             let [id, kind, key, name] = ["", "alerts", "", "receiver"].map(str::to_owned);
             let row = receiver["name"].to_string();
             all.credentials.push(LockedCredential { id, kind, key, row, name });
         }
         let json = json!(all);
-        for it in all
-            .credentials
-            .iter_mut()
-            .filter(|it| !self.asking.json && it.key.parse::<Id>().is_ok())
+        for it in
+            all.credentials.iter_mut().filter(|it| !asking.json && it.key.parse::<Id>().is_ok())
         {
             // Most keys are accounts, whose users have to be told. Any other keeps its id.
-            let user =
-                self.asking.request(Method::GET, format!("/v1/users/{}", it.key), None).await;
+            let user = asking.request(Method::GET, format!("/v2/users/{}", it.key), None).await;
             if matches!(user, Err(OperateError::Api(_))) {
                 break;
             }
@@ -69,7 +66,7 @@ impl Credentials {
                 it.key = format!("{} (@{handle})", it.key);
             }
         }
-        print(&self.asking, &json, &text(all));
+        print(&asking, &json, &text(all));
         Ok(())
     }
 }

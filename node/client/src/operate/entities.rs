@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use boot::world;
-use clap::Args;
+use clap::{Args, Subcommand};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -12,9 +12,24 @@ use super::progress::print;
 use super::table::{Table, escaped, or_dash};
 use crate::api::ApiError;
 
-/// Sends a command or query to an entity, and prints the reply as JSON.
+/// The verbs of `roost entities` that take any kind.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Entities {
+    /// Shows the state, timers and dead letters of an entity.
+    #[command(
+        after_help = "Examples:\n  roost entities inspect\n  roost entities inspect shop.cart ann\n  \
+        roost entities inspect shop.cart ann --table lines"
+    )]
+    Inspect(Inspect),
+    /// Sends a command or query to an entity, and prints the reply as JSON.
+    #[command(
+        after_help = "Examples:\n  roost entities call shop.cart ann Add '{\"item\":\"tea\"}'"
+    )]
+    Call(Call),
+}
+
+/// A command or query for an entity.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = "Examples:\n  roost entities call shop.cart ann Add '{\"item\":\"tea\"}'")]
 pub struct Call {
     /// The kind of the entity; `roost entities inspect` lists them.
     kind: String,
@@ -32,11 +47,8 @@ pub struct Call {
     asking: Asking,
 }
 
-/// Shows the state, timers and dead letters of an entity.
+/// What to inspect.
 #[derive(Args, Clone, Debug)]
-#[command(
-    after_help = "Examples:\n  roost entities inspect\n  roost entities inspect shop.cart ann\n  roost entities inspect shop.cart ann --table lines"
-)]
 pub struct Inspect {
     /// The kind of the entity. Without it, lists the kinds.
     kind: Option<String>,
@@ -52,13 +64,22 @@ pub struct Inspect {
     asking: Asking,
 }
 
-impl Call {
-    /// Prints the reply.
+impl Entities {
+    /// Does what the command says.
     ///
     /// # Errors
     ///
     /// [`OperateError`], also for a refusal of the entity.
     pub async fn run(self) -> Result<(), OperateError> {
+        match self {
+            Self::Inspect(inspect) => inspect.run().await,
+            Self::Call(call) => call.run().await,
+        }
+    }
+}
+
+impl Call {
+    async fn run(self) -> Result<(), OperateError> {
         let input = self.input.as_deref().map(serde_json::from_str::<Value>).transpose();
         let input = input.map_err(|error| {
             OperateError::Refused(format!("malformed_json: the input is not JSON: {error}"))
@@ -79,12 +100,7 @@ impl Call {
 }
 
 impl Inspect {
-    /// Prints the kinds, one kind, or one entity.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
-    pub async fn run(self) -> Result<(), OperateError> {
+    async fn run(self) -> Result<(), OperateError> {
         let (Some(kind), Some(key)) = (&self.kind, &self.key) else { return self.describe().await };
         let body = json!({ "key": key, "table": self.table, "cursor": self.cursor });
         let view = self.asking.send(Method::POST, &path(kind, "inspect"), Some(body)).await?;
@@ -96,13 +112,13 @@ impl Inspect {
     async fn describe(&self) -> Result<(), OperateError> {
         let all = self.asking.send(Method::GET, "entities", None).await?;
         let Some(name) = self.kind.as_deref() else {
-            print(&self.asking, &all, &section("Kinds", &all["kinds"], &["name", "inspection"]));
+            print(&self.asking, &all, &section("Kinds", &all["items"], &["name", "inspection"]));
             return Ok(());
         };
         let unknown = || {
             format!("kind_unknown: there is no kind {name:?}; `roost entities inspect` lists them")
         };
-        let kind = items(&all["kinds"]).iter().find(|it| it["name"] == name);
+        let kind = items(&all["items"]).iter().find(|it| it["name"] == name);
         let kind = kind.ok_or_else(|| OperateError::Refused(unknown()))?;
         let mut table = Table::new(&["inspection", &cell(&kind["inspection"])]);
         for part in ["commands", "queries", "tables"] {
@@ -129,7 +145,8 @@ fn overview(view: &Value) -> String {
     } else {
         "Dead letters (there may be more)"
     };
-    let columns = ["at", "from", "to", "command", "code", "shard", "id", "input", "detail"];
+    let columns =
+        ["at=created_at", "from", "to", "command", "code", "shard", "id", "input", "detail"];
     [
         lines.join("\n") + "\n\n",
         tables(view),
@@ -155,9 +172,9 @@ fn section(title: &str, list: &Value, columns: &[&str]) -> String {
     if items(list).is_empty() {
         return format!("{title}: none\n\n");
     }
-    let mut table = Table::new(columns);
+    let (mut table, fields) = Table::of_fields(columns);
     for item in items(list) {
-        table.row(columns.iter().map(|it| cell(&item[*it])).collect());
+        table.row(fields.iter().map(|it| cell(&item[*it])).collect());
     }
     format!("{title}:\n{table}\n")
 }

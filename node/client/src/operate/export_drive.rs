@@ -5,31 +5,27 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use serde_json::json;
 
 use super::asking::{Asking, OperateError};
 use super::progress::print;
 use crate::transport;
 
-/// Saves the drive of an account as a ZIP file.
-#[derive(Args, Clone, Debug)]
-#[command(after_help = "Examples:\n  roost users export-drive ann ann.zip")]
-pub struct ExportDrive {
-    #[command(flatten)]
-    download: Download,
+/// The verbs of `roost users` that save an archive.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Exports {
+    /// Saves the drive of an account as a ZIP file.
+    #[command(after_help = "Examples:\n  roost users export-drive ann ann.zip")]
+    ExportDrive(Download),
+    /// Saves the uploads of an account as a ZIP file.
+    #[command(after_help = "Examples:\n  roost users export-files ann uploads.zip")]
+    ExportFiles(Download),
 }
 
-/// Saves the uploaded files of an account as a ZIP file.
+/// Whose archive to save, and where.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = "Examples:\n  roost users export-files ann uploads.zip")]
-pub struct ExportFiles {
-    #[command(flatten)]
-    download: Download,
-}
-
-#[derive(Args, Clone, Debug)]
-struct Download {
+pub struct Download {
     /// The handle of the account.
     #[arg(value_parser = handle)]
     handle: String,
@@ -39,25 +35,17 @@ struct Download {
     asking: Asking,
 }
 
-impl ExportDrive {
+impl Exports {
     /// Downloads the archive into a file that only its owner can read.
     ///
     /// # Errors
     ///
     /// [`OperateError`]; an incomplete file is removed.
     pub async fn run(self) -> Result<(), OperateError> {
-        self.download.run("drive").await
-    }
-}
-
-impl ExportFiles {
-    /// Downloads the archive.
-    ///
-    /// # Errors
-    ///
-    /// As [`ExportDrive::run`].
-    pub async fn run(self) -> Result<(), OperateError> {
-        self.download.run("files").await
+        match self {
+            Self::ExportDrive(download) => download.run("drive").await,
+            Self::ExportFiles(download) => download.run("files").await,
+        }
     }
 }
 
@@ -74,7 +62,7 @@ impl Download {
     }
 
     async fn save(&self, archive: &str, mut file: File) -> Result<(), OperateError> {
-        let path = format!("/v1/operator/accounts/{}/{archive}", self.handle);
+        let path = format!("/v2/operator/accounts/{}/{archive}", self.handle);
         let mut response = self.asking.download(&path).await?;
         while let Some(chunk) = transport::chunk(&mut response).await? {
             file.write_all(&chunk).map_err(|it| self.unwritable(&it))?;

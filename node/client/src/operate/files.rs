@@ -60,13 +60,10 @@ enum Act {
         path: Option<PathBuf>,
     },
     /// Lists all files, the latest first.
-    #[command(after_help = "Examples:\n  roost files list --token-file token", alias = "ls")]
+    #[command(after_help = "Examples:\n  roost files list --token-file token")]
     List,
     /// Deletes files.
-    #[command(
-        after_help = "Examples:\n  roost files delete 0000000000000g000000000001",
-        alias = "rm"
-    )]
+    #[command(after_help = "Examples:\n  roost files delete 0000000000000g000000000001")]
     Delete {
         /// Their ids.
         #[arg(required = true, value_name = "ID")]
@@ -86,10 +83,10 @@ For buckets and keys use a client of S3, such as rclone.";
 /// Bytes that are read of a file at once.
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// A page of `GET /v1/me/files`.
+/// A page of `GET /v2/me/files`.
 #[derive(Deserialize)]
 struct FileList {
-    files: Vec<Value>,
+    items: Vec<Value>,
     next: Option<Id>,
 }
 
@@ -152,7 +149,7 @@ impl Files {
             }
             Act::Delete { ids } => {
                 for id in ids {
-                    let path = format!("/v1/me/files/{id}");
+                    let path = format!("/v2/me/files/{id}");
                     drop(account.send(Method::DELETE, &path).await?);
                 }
                 (Vec::new(), String::new())
@@ -214,7 +211,7 @@ impl Account {
     }
 
     async fn get(&self, id: &str, path: Option<PathBuf>) -> Result<(), FilesError> {
-        let FileView { owner, file, .. } = self.ask(&format!("/v1/me/files/{id}")).await?;
+        let FileView { owner, file, .. } = self.ask(&format!("/v2/me/files/{id}")).await?;
         let address = format!("/media/{owner}/{file}/upload");
         let mut answer = self.send(Method::GET, &address).await?;
         let Some(path) = path else {
@@ -238,8 +235,8 @@ impl Account {
         let mut table = Table::new(&["id", "uploaded", "size", "state", "name"]);
         let (mut items, mut cursor) = (Vec::new(), String::new());
         loop {
-            let page: FileList = self.ask(&format!("/v1/me/files?limit=100{cursor}")).await?;
-            for item in page.files {
+            let page: FileList = self.ask(&format!("/v2/me/files?limit=100{cursor}")).await?;
+            for item in page.items {
                 let it = FileView::deserialize(&item)?;
                 items.push(item);
                 let (id, at) = (it.file.to_string(), it.created_at.to_string());

@@ -14,20 +14,16 @@ use super::table::{Table, or_dash};
 
 /// Shows and deploys functions, with their versions, secrets and calls.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 pub struct Functions {
     #[command(subcommand)]
-    command: Option<Command>,
-    #[command(flatten)]
-    asking: Asking,
+    command: Command,
 }
-
-const EXAMPLES: &str = "\
-Examples:
-  roost functions list";
 
 #[derive(Clone, Debug, Subcommand)]
 enum Command {
+    /// Lists the functions.
+    #[command(after_help = "Examples:\n  roost functions list")]
+    List(Asking),
     /// Adds a version, and makes it the active one.
     #[command(
         after_help = "Examples:\n  roost functions deploy hello hello.js --route example.com/hello\n  \
@@ -104,34 +100,35 @@ impl Functions {
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         match self.command {
-            None => {
-                let answer = self.asking.send(Method::GET, "functions", None).await?;
+            Command::List(asking) => {
+                let answer = asking.send(Method::GET, "functions", None).await?;
                 let columns = ["name", "active_version", "last_version", "secrets"];
-                print(&self.asking, &answer, &table(&answer["functions"], &columns));
+                print(&asking, &answer, &table(&answer["items"], &columns));
                 hint(
-                    &self.asking,
-                    &answer["functions"],
+                    &asking,
+                    &answer["items"],
                     "There are no functions. Add one with `roost functions deploy NAME FILE`.",
                 );
             }
-            Some(Command::Deploy { of, deploy }) => of.deploy(deploy).await?,
-            Some(Command::Versions(of)) => {
+            Command::Deploy { of, deploy } => of.deploy(deploy).await?,
+            Command::Versions(of) => {
                 let answer = of.send(Method::GET, "/versions", None).await?;
-                print(&of.asking, &answer, &table(&answer["versions"], &["version", "created_at"]));
+                print(&of.asking, &answer, &table(&answer["items"], &["version", "created_at"]));
             }
-            Some(Command::Activate { of, version }) => {
+            Command::Activate { of, version } => {
                 of.show(
                     &of.send(Method::PUT, "/active", Some(json!({ "version": version }))).await?,
                 );
             }
-            Some(Command::Secret { of, secret, delete }) => of.secret(&secret, delete).await?,
-            Some(Command::Calls(of)) => {
+            Command::Secret { of, secret, delete } => of.secret(&secret, delete).await?,
+            Command::Calls(of) => {
                 let answer = of.send(Method::GET, "/calls", None).await?;
-                let columns = ["at", "version", "trigger", "status", "micros", "error", "log"];
+                let columns =
+                    ["at=created_at", "version", "trigger", "status", "micros", "error", "log"];
                 print(&of.asking, &answer, &table(&answer["calls"], &columns));
                 hint(&of.asking, &answer["calls"], "No call of this function is recorded.");
             }
-            Some(Command::Delete(of)) => {
+            Command::Delete(of) => {
                 of.send(Method::GET, "/versions", None).await?;
                 // The schedule needs the widest scope, so a key without it changes nothing.
                 // No schedule has a longer name than 64 characters.
@@ -272,9 +269,9 @@ pub(super) fn table(rows: &Value, columns: &[&str]) -> String {
             Value::Bool(_) | Value::Number(_) | Value::Object(_) => value.to_string(),
         }
     }
-    let mut table = Table::new(columns);
+    let (mut table, fields) = Table::of_fields(columns);
     for row in rows.as_array().into_iter().flatten() {
-        table.row(columns.iter().map(|it| or_dash(&text(&row[it]))).collect());
+        table.row(fields.iter().map(|it| or_dash(&text(&row[it]))).collect());
     }
     table.to_string()
 }

@@ -6,136 +6,136 @@ use axum::http::Method;
 use base::jobs::api::{JobStage, JobView};
 use base::jobs::operate::QueueStatus;
 use boot::world;
-use clap::Args;
+use clap::{Args, Subcommand};
 use entity::Time;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::asking::{Asking, OperateError};
-use super::progress::{hint, print_hint};
+use super::progress::{hint, print_hint, read};
 use super::table::{Table, or_dash, yes};
 
-/// Shows the job queues of a cluster; with a queue, its running jobs and dead letters.
-#[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
-pub struct Jobs {
-    /// The queue, such as media.process.
-    queue: Option<String>,
-    /// The dead letter to send again, or `all` of them.
-    #[arg(long, value_name = "JOB", requires = "queue", group = "act")]
-    retry: Option<String>,
-    /// The job to cancel or the dead letter to discard, or `all` dead letters.
-    #[arg(long, value_name = "JOB", requires = "queue", group = "act")]
-    discard: Option<String>,
-    /// Hands out no more jobs of the queue. Jobs that run go on.
-    #[arg(long, requires = "queue", group = "act")]
-    pause: bool,
+/// The verbs of `roost queues`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Queues {
+    /// Lists the queues with their numbers of jobs.
+    #[command(after_help = "Examples:\n  roost queues list\n\n\
+        Blocked jobs wait for others of their group, delayed ones for their time.")]
+    List(Asking),
+    /// Shows the running jobs and dead letters of a queue.
+    #[command(after_help = "Examples:\n  roost queues show notifications.web_push")]
+    Show(OfQueue),
+    /// Sends dead letters again.
+    #[command(after_help = "Examples:\n  roost queues retry notifications.web_push all")]
+    Retry {
+        /// The queue.
+        #[command(flatten)]
+        of: OfQueue,
+        /// The dead letter to send again, or `all` of them.
+        job: String,
+    },
+    /// Cancels a job, or discards dead letters.
+    #[command(after_help = "Examples:\n  roost queues discard notifications.web_push all")]
+    Discard {
+        /// The queue.
+        #[command(flatten)]
+        of: OfQueue,
+        /// The job to cancel or the dead letter to discard, or `all` dead letters.
+        job: String,
+    },
+    /// Hands out no more jobs of a queue. Jobs that run go on.
+    #[command(after_help = "Examples:\n  roost queues pause notifications.web_push")]
+    Pause(OfQueue),
     /// Hands out jobs again.
-    #[arg(long, requires = "queue", group = "act")]
-    resume: bool,
+    #[command(after_help = "Examples:\n  roost queues resume notifications.web_push")]
+    Resume(OfQueue),
+}
+
+/// A queue, and where to ask for it.
+#[derive(Args, Clone, Debug)]
+pub struct OfQueue {
+    /// The queue, such as media.process.
+    queue: String,
     #[command(flatten)]
     asking: Asking,
 }
 
-const EXAMPLES: &str = "\
-Examples:
-  roost queues list
-  roost queues show notifications.web_push
-  roost queues retry notifications.web_push all
-  roost queues discard notifications.web_push all
-  roost queues pause notifications.web_push
-  roost queues resume notifications.web_push
-
-Blocked jobs wait for others of their group, delayed ones for their time.";
-
 /// Items of one answer.
 const PAGE: &str = "limit=100";
 
-impl Jobs {
-    /// Does what the flags say, and prints how the queues are doing.
+impl Queues {
+    /// Does what the command says.
     ///
     /// # Errors
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
-        let text = match &self.queue {
-            None => {
-                let answer = self.asking.send(Method::GET, &format!("queues?{PAGE}"), None).await?;
-                hint(
-                    &self.asking,
-                    &answer["queues"],
-                    "There are no queues. One appears with its first job.",
-                );
-                if self.asking.json {
-                    format!("{answer}\n")
-                } else {
-                    let queues: Vec<QueueStatus> = read(&answer["queues"])?;
-                    let silent = queues.iter().map(|it| it.silent_partitions).sum();
-                    queue_table(&queues, world::now()) + &missing(silent)
-                }
+        let sweep = |kind: &str| Some(json!({ "sweep": kind }));
+        let pause = |is_paused: bool| Some(json!({ "is_paused": is_paused }));
+        let text = match self {
+            Self::List(asking) => list(&asking).await,
+            Self::Show(of) => of.inspect().await,
+            Self::Retry { of, job } if job == ALL => {
+                of.change(Method::POST, "sweep", sweep("retry_dead")).await
             }
-            Some(queue) => {
-                self.act(queue).await?;
-                let has_acted =
-                    self.pause || self.resume || self.retry.is_some() || self.discard.is_some();
-                match self.inspect(queue).await {
-                    Err(OperateError::Refused(why))
-                        if has_acted && why.starts_with("scope_missing") =>
-                    {
-                        let done = "The change is made. Listing the jobs needs the scope all.\n";
-                        (if self.asking.json { "{}\n" } else { done }).to_owned()
-                    }
-                    listed => listed?,
-                }
+            Self::Retry { of, job } => {
+                of.change(Method::POST, &format!("jobs/{job}/retry"), Some(json!({}))).await
             }
-        };
+            Self::Discard { of, job } if job == ALL => {
+                of.change(Method::POST, "sweep", sweep("discard_dead")).await
+            }
+            Self::Discard { of, job } => {
+                of.change(Method::DELETE, &format!("jobs/{job}"), None).await
+            }
+            Self::Pause(of) => of.change(Method::PUT, "pause", pause(true)).await,
+            Self::Resume(of) => of.change(Method::PUT, "pause", pause(false)).await,
+        }?;
         // A closed output is no failure.
         io::stdout().write_all(text.as_bytes()).ok();
         Ok(())
     }
+}
 
-    async fn act(&self, queue: &str) -> Result<(), OperateError> {
-        let send = |method, path: String, body| async move {
-            self.asking.send(method, &format!("queues/{queue}/{path}"), body).await
-        };
-        if self.pause || self.resume {
-            send(Method::PUT, "pause".to_owned(), Some(json!({ "is_paused": self.pause }))).await?;
+async fn list(asking: &Asking) -> Result<String, OperateError> {
+    let answer = asking.send(Method::GET, &format!("queues?{PAGE}"), None).await?;
+    hint(asking, &answer["items"], "There are no queues. One appears with its first job.");
+    if asking.json {
+        return Ok(format!("{answer}\n"));
+    }
+    let queues: Vec<QueueStatus> = read(&answer["items"])?;
+    let silent = queues.iter().map(|it| it.silent_partitions).sum();
+    Ok(queue_table(&queues, world::now()) + &missing(silent))
+}
+
+impl OfQueue {
+    /// Sends a request to a path below that of the queue, and returns how the queue is doing then.
+    async fn change(
+        &self,
+        method: Method,
+        below: &str,
+        body: Option<Value>,
+    ) -> Result<String, OperateError> {
+        self.asking.send(method, &format!("queues/{}/{below}", self.queue), body).await?;
+        match self.inspect().await {
+            Err(OperateError::Refused(why)) if why.starts_with("scope_missing") => {
+                let done = "The change is made. Listing the jobs needs the scope all.\n";
+                Ok((if self.asking.json { "{}\n" } else { done }).to_owned())
+            }
+            listed => listed,
         }
-        match self.retry.as_deref() {
-            Some(ALL) => {
-                send(Method::POST, "sweep".to_owned(), Some(json!({ "sweep": "retry_dead" })))
-                    .await?;
-            }
-            Some(job) => {
-                send(Method::POST, format!("jobs/{job}/retry"), Some(json!({}))).await?;
-            }
-            None => {}
-        }
-        match self.discard.as_deref() {
-            Some(ALL) => {
-                send(Method::POST, "sweep".to_owned(), Some(json!({ "sweep": "discard_dead" })))
-                    .await?;
-            }
-            Some(job) => {
-                send(Method::DELETE, format!("jobs/{job}"), None).await?;
-            }
-            None => {}
-        }
-        Ok(())
     }
 
-    async fn inspect(&self, queue: &str) -> Result<String, OperateError> {
+    async fn inspect(&self) -> Result<String, OperateError> {
         let list = |of: &'static str| async move {
-            let path = format!("queues/{queue}/jobs?of={of}&{PAGE}");
+            let path = format!("queues/{}/jobs?of={of}&{PAGE}", self.queue);
             self.asking.send(Method::GET, &path, None).await
         };
         let (running, dead) = (list("running").await?, list("dead").await?);
         if self.asking.json {
-            let both = json!({ "running": running["jobs"], "dead": dead["jobs"] });
+            let both = json!({ "running": running["items"], "dead": dead["items"] });
             return Ok(format!("{both}\n"));
         }
-        let mut jobs: Vec<JobView> = read(&running["jobs"])?;
-        jobs.extend(read::<Vec<JobView>>(&dead["jobs"])?);
+        let mut jobs: Vec<JobView> = read(&running["items"])?;
+        jobs.extend(read::<Vec<JobView>>(&dead["items"])?);
         if jobs.is_empty() {
             print_hint("The queue has no running job and no dead letter.");
         }
@@ -149,10 +149,6 @@ impl Jobs {
 
 /// Every dead letter.
 const ALL: &str = "all";
-
-fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, OperateError> {
-    T::deserialize(answer).map_err(OperateError::Answer)
-}
 
 /// Warning about partitions that have not answered.
 fn missing(silent_partitions: u32) -> String {

@@ -17,12 +17,9 @@ use super::table::{Table, escaped};
 
 /// Lists, creates and revokes keys.
 #[derive(Args, Clone, Debug)]
-#[command(args_conflicts_with_subcommands = true)]
 pub struct Keys {
     #[command(subcommand)]
-    command: Option<Command>,
-    #[command(flatten)]
-    asking: Asking,
+    command: Command,
 }
 
 #[derive(Clone, Debug, Subcommand)]
@@ -85,13 +82,13 @@ impl Keys {
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
-        match self.command.unwrap_or(Command::List(self.asking)) {
+        match self.command {
             Command::List(asking) => {
                 let (answer, keys) = asking.list("keys").await?;
                 print(&asking, &answer, &table(keys));
                 hint(
                     &asking,
-                    &answer["keys"],
+                    &answer["items"],
                     "There are no keys. Create one with `roost keys create NAME --scope SCOPE`.",
                 );
             }

@@ -87,7 +87,7 @@ impl Login {
         if self.handle.is_some()
             && let Ok(Token { session, .. }) = login.token.parse()
         {
-            revoke(&login, format!("/v1/me/sessions/{session}")).await;
+            revoke(&login, format!("/v2/me/sessions/{session}")).await;
         }
         let (who, file) = stored?;
 
@@ -108,7 +108,7 @@ impl Login {
             return Ok((who, login.store(role)?));
         }
         let label = format!("roost sync on {}", self.device.clone().unwrap_or_else(host_name));
-        let (keys, body) = ("/v1/me/access-keys", json!({ "bucket": ".drive", "label": label }));
+        let (keys, body) = ("/v2/me/access-keys", json!({ "bucket": ".drive", "label": label }));
         let connection = Connection::new(login.clone())?;
         let key = connection.request(Method::POST, keys.to_owned(), Some(body)).await?;
         let (id, secret): (String, String) =
@@ -146,7 +146,7 @@ impl Logout {
 /// Asks for the password, and for the second factor if the account has one. Returns the token of a new session.
 async fn start_session(site: &Access, handle: &str) -> Result<String, OperateError> {
     let connection = Connection::new(site.clone())?;
-    let send = |body| connection.request(Method::POST, "/v1/sessions".to_owned(), Some(body));
+    let send = |body| connection.request(Method::POST, "/v2/sessions".to_owned(), Some(body));
     let password = ask_line("Password")?;
     let mut body = json!({ "handle": handle, "password": password, "label": "roost login" });
     let session = match send(body.clone()).await {
@@ -211,10 +211,10 @@ async fn identify(login: &Access, role: Role) -> Result<String, OperateError> {
     let get = |path: &str| connection.request(Method::GET, path.to_owned(), None);
     match role {
         Role::Account | Role::Device => {
-            Ok(format!("the account {}", read::<String>(&get("/v1/me").await?["handle"])?))
+            Ok(format!("the account {}", read::<String>(&get("/v2/me").await?["handle"])?))
         }
         Role::Operator => {
-            let key = match get("/v1/operator/whoami").await {
+            let key = match get("/v2/operator/whoami").await {
                 Err(OperateError::Refused(why)) if why.starts_with("not_found:") => {
                     let why = "the key is not one of this cluster, or the node is older than 0.4";
                     return Err(OperateError::Refused(format!("token_invalid: {why}")));

@@ -62,7 +62,7 @@ Examples:
 
 #[derive(Deserialize)]
 struct Page {
-    records: Vec<Value>,
+    items: Vec<Value>,
     end: String,
     missing_nodes: Vec<String>,
     is_partial: bool,
@@ -97,10 +97,10 @@ impl Logs {
             warned = warning;
         };
         let mut page = ask(format!("limit={}", self.lines)).await?;
-        page.records.reverse();
+        page.items.reverse();
         loop {
             warn(page.warning());
-            for record in &page.records {
+            for record in &page.items {
                 let line = if self.asking.json {
                     record.to_string()
                 } else {
@@ -114,7 +114,7 @@ impl Logs {
             if !self.follow {
                 return Ok(());
             }
-            let mut is_busy = !page.records.is_empty();
+            let mut is_busy = !page.items.is_empty();
             page = loop {
                 if !std::mem::take(&mut is_busy) {
                     sleep(POLL_INTERVAL).await;

@@ -1,13 +1,13 @@
 //! Operator commands for a running cluster.
 //!
 //! - [`status`]: `roost status`: the nodes and the shards; `risks`: what is unsafe
-//! - [`shards`]: `roost shards list`: the shards and their replicas
+//! - [`shards`]: `roost shards`: the shards and their replicas
 //! - [`moves`]: `roost nodes`, `shards move` and `shards explain`
 //! - [`splits`]: `roost shards split`, `shards hot` and `regions`
 //! - [`blobs`]: `roost blobs status`: copies of blobs, and their move to another store
 //! - [`restore`]: `roost backups restore` of a store or bucket, and `roost resume`
 //! - [`entities`]: `roost entities call` and `inspect`: any entity, by its kind and key
-//! - [`jobs`]: `roost queues list`: the job queues
+//! - [`jobs`]: `roost queues`: the job queues
 //! - [`consumers`]: `roost event-consumers list`: the consumers of events
 //! - [`credentials`]: `roost credentials status`: sealed credentials that no key opens
 //! - [`search`]: `roost search status`: the search index
@@ -16,7 +16,7 @@
 //! - [`crawl`]: `roost crawls`: crawls of the web
 //! - [`logs`]: `roost logs`: the logs of all nodes
 //! - [`alerts`]: `roost alert-rules`, `alert-receivers` and `silences`
-//! - [`sql`]: `roost warehouse query`: queries and reports of the warehouse
+//! - [`sql`]: `roost warehouse` and `reports`: queries and reports of the warehouse
 //! - [`files`]: `roost files`: the files of an account
 //! - [`export_drive`]: `roost users export-drive` and `export-files`: the drive or the uploads of any account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade

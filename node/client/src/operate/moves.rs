@@ -6,38 +6,33 @@ use serde_json::{Value, json};
 
 use super::asking::{Asking, OperateError};
 use super::progress::{Waiting, print, read};
-use super::status::TWO_NODES;
+use super::status::{Status, TWO_NODES};
 use super::table::{Table, or_dash};
 use crate::placement::{NodePlacement, ShardPlacement, ShardRole};
 
 /// Said of a move that is not waited for.
 const BEGUN: &str = "The move has begun.";
 
-/// The commands.
+/// The verbs of `roost nodes`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Moves {
+pub enum Nodes {
+    /// Shows the nodes, shards and backups of a cluster, and names what is unsafe.
+    #[command(after_help = "Examples:\n  roost nodes list")]
+    List(Status),
     /// Moves all shards, blobs, jobs and sockets off a node, and returns when it is empty.
     #[command(
         after_help = "Examples:\n  roost nodes drain c\n  roost nodes drain c --no-wait --json"
     )]
     Drain(OfNode),
-    /// Explains why a shard is where it is, and what it waits for.
-    #[command(
-        after_help = "Examples:\n  roost shards explain 3\n  roost shards explain meta --json"
-    )]
-    Explain(Explain),
-    /// Has a node hold and lead a shard.
-    #[command(after_help = "Examples:\n  roost shards move 3 b\n  roost shards move 3 --auto")]
-    Move(Move),
-    /// Removes a node that is drained and stopped.
-    #[command(after_help = "Examples:\n  roost nodes remove c")]
-    Remove(Remove),
     /// Ends a drain: the node takes its share again.
     #[command(after_help = "Examples:\n  roost nodes undrain c")]
     Undrain(OfNode),
     /// Changes a node's share of shards and blobs.
     #[command(after_help = "Examples:\n  roost nodes weigh c 200")]
-    Weight(Weight),
+    Weigh(Weight),
+    /// Removes a node that is drained and stopped.
+    #[command(after_help = "Examples:\n  roost nodes remove c")]
+    Remove(Remove),
 }
 
 /// A move that concerns a node.
@@ -95,7 +90,7 @@ pub struct Move {
     waiting: Waiting,
 }
 
-impl Moves {
+impl Nodes {
     /// Does what the command says.
     ///
     /// # Errors
@@ -104,20 +99,14 @@ impl Moves {
     pub async fn run(self) -> Result<(), OperateError> {
         match self {
             Self::Drain(node) => node.drain().await,
-            Self::Explain(Explain { shard, asking }) => {
-                let answer =
-                    asking.send(Method::GET, &format!("shards/{shard}/placement"), None).await?;
-                print(&asking, &answer, &explanation(&read(&answer)?));
-                Ok(())
-            }
-            Self::Move(shard) => shard.run().await,
+            Self::List(status) => status.run().await,
             Self::Remove(Remove { name, asking }) => {
                 let answer = asking.send(Method::DELETE, &format!("nodes/{name}"), None).await?;
                 print(&asking, &answer, &format!("{name} is removed."));
                 Ok(())
             }
             Self::Undrain(node) => node.rebalance(Method::DELETE, "drain", None).await,
-            Self::Weight(Weight { node, weight }) => {
+            Self::Weigh(Weight { node, weight }) => {
                 node.rebalance(Method::PUT, "weight", Some(json!({ "weight": weight }))).await
             }
         }
@@ -169,8 +158,17 @@ impl OfNode {
     }
 }
 
+impl Explain {
+    pub(super) async fn run(self) -> Result<(), OperateError> {
+        let Self { shard, asking } = self;
+        let answer = asking.send(Method::GET, &format!("shards/{shard}/placement"), None).await?;
+        print(&asking, &answer, &explanation(&read(&answer)?));
+        Ok(())
+    }
+}
+
 impl Move {
-    async fn run(self) -> Result<(), OperateError> {
+    pub(super) async fn run(self) -> Result<(), OperateError> {
         let (waiting, path) = (self.waiting, format!("shards/{}/placement", self.shard));
         let method = if self.auto { Method::DELETE } else { Method::PUT };
         let begun =

@@ -30,7 +30,7 @@ pub enum ProofError {
     #[error(transparent)]
     Config(ConfigError),
     /// There is no secret.
-    #[error("{0}. Name it with --secret-file FILE")]
+    #[error("{0}. Name it with ROOST_SECRET_FILE, or in the settings of --config FILE")]
     Secret(SecretError),
 }
 
@@ -38,6 +38,11 @@ impl Proof {
     /// Credentials from the secret in this file.
     pub fn of(secret_file: PathBuf) -> Self {
         Self { secret_file: Some(secret_file), config: None }
+    }
+
+    /// Credentials from the secret that the environment or this file with settings names.
+    pub(super) fn of_settings(config: Option<PathBuf>) -> Self {
+        Self { secret_file: None, config }
     }
 
     /// The token of operators. As for `roost node`, a flag wins over the environment, and that over the

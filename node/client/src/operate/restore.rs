@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use axum::http::Method;
-use clap::Args;
+use clap::{Args, Subcommand};
 use entity::Time;
 use serde::Deserialize;
 use serde_json::json;
@@ -15,9 +15,16 @@ use super::progress::{Waiting, print, read};
 
 const PATH: &str = "restores";
 
-/// Restores one store or bucket from a backup into the running cluster. It appears under its new name when it is whole.
+/// The verb `roost backups restore`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum RestoreVerb {
+    /// Restores one store or bucket from a backup into the running cluster. It appears under its new name when it is whole.
+    #[command(after_help = EXAMPLES)]
+    Restore(Restore),
+}
+
+/// What to restore.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
 pub struct Restore {
     /// A folder on the machine of the node that is asked, or `s3://bucket/prefix`.
     target: String,
@@ -78,13 +85,20 @@ struct Failure {
     detail: String,
 }
 
-impl Restore {
+impl RestoreVerb {
     /// Does what the command says.
     ///
     /// # Errors
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
+        let Self::Restore(restore) = self;
+        restore.run().await
+    }
+}
+
+impl Restore {
+    async fn run(self) -> Result<(), OperateError> {
         let Self {
             target,
             store,

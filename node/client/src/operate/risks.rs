@@ -11,10 +11,10 @@ use super::asking::{Asking, OperateError};
 
 /// The answers from which the risks follow.
 const PATHS: [&str; 4] = [
-    "/v1/site",
-    "/v1/moderation/moderators",
-    "/v1/operator/limits",
-    "/v1/operator/alert-receivers",
+    "/v2/site",
+    "/v2/moderation/moderators",
+    "/v2/operator/limits",
+    "/v2/operator/alert-receivers",
 ];
 
 /// Something that is unsafe, and its remedy.
@@ -47,7 +47,7 @@ fn judge(
 ) -> impl Iterator<Item = Risk> + use<> {
     let is_empty = |list: &Value| list.as_array().is_some_and(Vec::is_empty);
     let is_enforced = |name: &&str| {
-        let mut rules = limits["limits"].as_array().into_iter().flatten().map(|it| &it["rule"]);
+        let mut rules = limits["items"].as_array().into_iter().flatten().map(|it| &it["rule"]);
         rules.any(|it| it["name"] == *name && it["mode"] == "enforce")
     };
     let target = backups["schedule"]["target"].as_str();
@@ -64,7 +64,7 @@ fn judge(
             "Everyone who reaches the site can register. Unless you want that, set `registration` in the section [site].",
         ),
         (
-            is_empty(&moderators["moderators"]),
+            is_empty(&moderators["items"]),
             "moderator_missing",
             "No moderator sees reports. Name one with `roost moderators add HANDLE`.",
         ),
@@ -74,7 +74,7 @@ fn judge(
             "A member's posts, messages or follows have no limit. Set `defaults = true` in the section [safety].",
         ),
         (
-            is_empty(&receivers["receivers"]),
+            is_empty(&receivers["items"]),
             "alert_receiver_missing",
             "Alerts reach no one. Add a receiver with `roost alert-receivers set`.",
         ),

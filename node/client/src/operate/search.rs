@@ -4,8 +4,7 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use axum::http::Method;
-use clap::{Args, ValueEnum};
-
+use clap::{Args, Subcommand};
 use serde::Deserialize;
 use tokio::time::sleep;
 
@@ -17,24 +16,20 @@ const POLL_PERIOD: Duration = Duration::from_secs(2);
 
 /// Shows how far the search index of each node is; rebuilds it.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
 pub struct Search {
-    /// What to do besides.
-    action: Option<Action>,
-    #[command(flatten)]
-    asking: Asking,
+    #[command(subcommand)]
+    command: Command,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum Action {
+#[derive(Clone, Debug, Subcommand)]
+enum Command {
+    /// Shows how far the index of each node is.
+    #[command(after_help = "Examples:\n  roost search status")]
+    Status(Asking),
     /// Indexes all rows again, and returns when that is done. Search answers meanwhile; it goes on after Ctrl-C.
-    Rebuild,
+    #[command(after_help = "Examples:\n  roost search rebuild")]
+    Rebuild(Asking),
 }
-
-const EXAMPLES: &str = "\
-Examples:
-  roost search status
-  roost search rebuild";
 
 #[derive(Deserialize)]
 struct Node {
@@ -62,13 +57,14 @@ impl Search {
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
-        let is_rebuilding = matches!(self.action, Some(Action::Rebuild));
+        let is_rebuilding = matches!(self.command, Command::Rebuild(_));
+        let (Command::Status(asking) | Command::Rebuild(asking)) = self.command;
         if is_rebuilding {
-            self.asking.send(Method::POST, "search/rebuild", None).await?;
+            asking.send(Method::POST, "search/rebuild", None).await?;
             sleep(POLL_PERIOD).await;
         }
         let (answer, nodes) = loop {
-            let answer = self.asking.send(Method::GET, "search", None).await?;
+            let answer = asking.send(Method::GET, "search", None).await?;
             let nodes = Vec::<Node>::deserialize(&answer["nodes"]).map_err(OperateError::Answer)?;
             let mut shards = nodes.iter().flat_map(|it| &it.index).flat_map(|it| &it.shards);
             if !is_rebuilding || shards.all(|it| it.rebuilt_percent.is_none()) {
@@ -78,7 +74,7 @@ impl Search {
             sleep(POLL_PERIOD).await;
         };
         let engine = answer["engine"].as_str().unwrap_or_default();
-        let text = if self.asking.json {
+        let text = if asking.json {
             format!("{answer}\n")
         } else {
             format!("Engine: {engine}\n{}", table(&nodes))

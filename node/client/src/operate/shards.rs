@@ -1,20 +1,38 @@
-//! `roost shards list`: the shards of a cluster, and their replicas.
+//! `roost shards`: the shards of a cluster, and their replicas.
 
 use std::io::{self, Write};
 
-use clap::Args;
+use clap::Subcommand;
 use cluster::slots::META;
 
 use super::asking::{Asking, OperateError};
+use super::moves::{Explain, Move};
+use super::splits::{Split, show_hot};
 use super::table::{Table, or_dash, yes};
 use crate::status::{CopyStatus, ShardStatus};
 
-/// Shows the status of the shards of a cluster: leader, replicas, lag.
-#[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
-pub struct Shards {
-    #[command(flatten)]
-    asking: Asking,
+/// The verbs of `roost shards`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Shards {
+    /// Lists the shards with their leaders, replicas and lag.
+    #[command(after_help = EXAMPLES)]
+    List(Asking),
+    /// Shows the load of each shard, and its hottest entities.
+    #[command(after_help = "Examples:\n  roost shards hot\n  roost shards hot --json")]
+    Hot(Asking),
+    /// Explains why a shard is where it is, and what it waits for.
+    #[command(
+        after_help = "Examples:\n  roost shards explain 3\n  roost shards explain meta --json"
+    )]
+    Explain(Explain),
+    /// Has a node hold and lead a shard.
+    #[command(after_help = "Examples:\n  roost shards move 3 b\n  roost shards move 3 --auto")]
+    Move(Move),
+    /// Gives half of a shard to a new one while it serves.
+    #[command(
+        after_help = "Examples:\n  roost shards split 3\n  roost shards split 3 --no-wait --json"
+    )]
+    Split(Split),
 }
 
 const EXAMPLES: &str = "\
@@ -27,18 +45,28 @@ respond. A lower index than that of the others is replication lag. The index is 
 Raft group, so it changes with a migration, which is shown as group->group.";
 
 impl Shards {
-    /// Requests the status of the shards, and prints it.
+    /// Does what the command says.
     ///
     /// # Errors
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
-        let (answer, shards) = self.asking.list("shards").await?;
-        let text = if self.asking.json { format!("{answer}\n") } else { table(&shards) };
-        // A closed output is no failure.
-        io::stdout().write_all(text.as_bytes()).ok();
-        Ok(())
+        match self {
+            Self::List(asking) => list(&asking).await,
+            Self::Hot(asking) => show_hot(&asking).await,
+            Self::Explain(shard) => shard.run().await,
+            Self::Move(shard) => shard.run().await,
+            Self::Split(shard) => shard.run().await,
+        }
     }
+}
+
+async fn list(asking: &Asking) -> Result<(), OperateError> {
+    let (answer, shards) = asking.list("shards").await?;
+    let text = if asking.json { format!("{answer}\n") } else { table(&shards) };
+    // A closed output is no failure.
+    io::stdout().write_all(text.as_bytes()).ok();
+    Ok(())
 }
 
 /// The shards and their replicas, for people.

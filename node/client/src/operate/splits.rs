@@ -10,42 +10,24 @@ use super::progress::{Waiting, print, read};
 use super::table::{Table, bytes, or_dash};
 use crate::placement::{LeaderRegion, ShardLoads, SplitProgress};
 
-/// The commands.
+/// The verbs of `roost regions`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Splits {
-    /// Shows the load of each shard, and its hottest entities.
-    #[command(after_help = "Examples:\n  roost shards hot\n  roost shards hot --json")]
-    Hot(Hot),
-    /// Shows or chooses the region in which shards are led.
-    #[command(
-        after_help = "Examples:\n  roost regions show\n  roost regions prefer eu\n  roost regions clear"
-    )]
-    Region(Region),
-    /// Gives half of a shard to a new one while it serves.
-    #[command(
-        after_help = "Examples:\n  roost shards split 3\n  roost shards split 3 --no-wait --json"
-    )]
-    Split(Split),
-}
-
-/// Where to ask for the load.
-#[derive(Args, Clone, Debug)]
-pub struct Hot {
-    #[command(flatten)]
-    asking: Asking,
-}
-
-/// A region for the leaders.
-#[derive(Args, Clone, Debug)]
-pub struct Region {
-    /// What the zones of its nodes begin with, before the slash.
-    #[arg(value_name = "REGION")]
-    name: Option<String>,
+pub enum Regions {
+    /// Shows the preferred region.
+    #[command(after_help = "Examples:\n  roost regions show")]
+    Show(Asking),
+    /// Moves the leaders to a region.
+    #[command(after_help = "Examples:\n  roost regions prefer eu")]
+    Prefer {
+        /// What the zones of its nodes begin with, before the slash.
+        region: String,
+        /// The cluster.
+        #[command(flatten)]
+        asking: Asking,
+    },
     /// Prefers no region.
-    #[arg(long, conflicts_with = "name")]
-    any: bool,
-    #[command(flatten)]
-    asking: Asking,
+    #[command(after_help = "Examples:\n  roost regions clear")]
+    Clear(Asking),
 }
 
 /// A shard to split.
@@ -58,47 +40,50 @@ pub struct Split {
     waiting: Waiting,
 }
 
-impl Splits {
+impl Regions {
     /// Does what the command says.
     ///
     /// # Errors
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
-        match self {
-            Self::Hot(Hot { asking }) => {
-                let answer = asking.send(Method::GET, "hot", None).await?;
-                print(&asking, &answer, &loads(read(&answer)?));
+        let (asking, method, body) = match self {
+            Self::Show(asking) => (asking, Method::GET, None),
+            Self::Prefer { region, asking } => {
+                (asking, Method::PUT, Some(json!({ "region": region })))
             }
-            Self::Region(Region { name, any, asking }) => {
-                let body = (any || name.is_some()).then(|| json!({ "region": name }));
-                let method = if body.is_some() { Method::PUT } else { Method::GET };
-                let answer = asking.send(method, "region", body).await?;
-                let region = read::<LeaderRegion>(&answer)?.region;
-                let text = format!(
-                    "Shards are to be led in {}.",
-                    region.as_deref().unwrap_or("any region")
-                );
-                print(&asking, &answer, &text);
-            }
-            Self::Split(Split { shard, waiting }) => {
-                let path = format!("shards/{shard}/split");
-                let begun = waiting.asking.send(Method::POST, &path, None).await?;
-                let child = read::<SplitProgress>(&begun)?.new_shard;
-                let progress = |it: &SplitProgress| {
-                    let is_over = it.new_shard > child || it.new_shard == child && !it.is_running;
-                    Ok((!is_over)
-                        .then(|| format!("shard {shard}: {} copied", bytes(it.copied_bytes))))
-                };
-                let (answer, is_over) = waiting.follow(&path, begun, progress).await?;
-                let verb = if is_over { "has" } else { "is getting" };
-                let text =
-                    format!("Shard {} {verb} half of shard {shard}.", child.unwrap_or_default());
-                print(&waiting.asking, &answer, &text);
-            }
-        }
+            Self::Clear(asking) => (asking, Method::PUT, Some(json!({ "region": null }))),
+        };
+        let answer = asking.send(method, "region", body).await?;
+        let region = read::<LeaderRegion>(&answer)?.region;
+        let region = region.as_deref().unwrap_or("any region");
+        print(&asking, &answer, &format!("Shards are to be led in {region}."));
         Ok(())
     }
+}
+
+impl Split {
+    pub(super) async fn run(self) -> Result<(), OperateError> {
+        let Self { shard, waiting } = self;
+        let path = format!("shards/{shard}/split");
+        let begun = waiting.asking.send(Method::POST, &path, None).await?;
+        let child = read::<SplitProgress>(&begun)?.new_shard;
+        let progress = |it: &SplitProgress| {
+            let is_over = it.new_shard > child || it.new_shard == child && !it.is_running;
+            Ok((!is_over).then(|| format!("shard {shard}: {} copied", bytes(it.copied_bytes))))
+        };
+        let (answer, is_over) = waiting.follow(&path, begun, progress).await?;
+        let verb = if is_over { "has" } else { "is getting" };
+        let text = format!("Shard {} {verb} half of shard {shard}.", child.unwrap_or_default());
+        print(&waiting.asking, &answer, &text);
+        Ok(())
+    }
+}
+
+pub(super) async fn show_hot(asking: &Asking) -> Result<(), OperateError> {
+    let answer = asking.send(Method::GET, "hot", None).await?;
+    print(asking, &answer, &loads(read(&answer)?));
+    Ok(())
 }
 
 fn loads(loads: ShardLoads) -> String {

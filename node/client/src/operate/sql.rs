@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::http::Method;
-use clap::Args;
+use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -15,31 +15,53 @@ use super::table::{Table, or_dash};
 /// Longest wait for a query. The node ends it sooner, after `timeout_seconds` of `[warehouse]`.
 const QUERY_WAIT_MAX: Duration = Duration::from_hours(24);
 
-/// Runs a query on the warehouse. Without one it lists the reports.
+/// The verbs of `roost warehouse`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Warehouse {
+    /// Runs one SELECT.
+    #[command(
+        after_help = "Examples:\n  roost warehouse query SELECT DISTINCT event FROM events --since 2026-01-31"
+    )]
+    Query {
+        /// One SELECT on the tables events, activity, accounts, follows and posts; `-` reads it from standard input.
+        #[arg(value_name = "SQL", required = true)]
+        query: Vec<String>,
+        /// The days, and the cluster.
+        #[command(flatten)]
+        days: Days,
+    },
+}
+
+/// The verbs of `roost reports`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Reports {
+    /// Lists the reports with their last runs.
+    #[command(after_help = "Examples:\n  roost reports list")]
+    List(Asking),
+    /// Shows the kept results of a report.
+    #[command(after_help = "Examples:\n  roost reports show active-users")]
+    Show {
+        /// The report whose kept results are shown.
+        #[arg(value_name = "NAME", value_parser = word)]
+        report: String,
+        /// The days, and the cluster.
+        #[command(flatten)]
+        days: Days,
+    },
+}
+
+/// The days to read, and where to ask for them.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
-pub struct Sql {
-    /// One SELECT on the tables events, activity, accounts, follows and posts; `-` reads it from standard input.
-    #[arg(value_name = "SQL", group = "table")]
-    query: Vec<String>,
-    /// The report whose kept results are shown.
-    #[arg(long, value_name = "NAME", group = "table", value_parser = word)]
-    report: Option<String>,
+pub struct Days {
     /// The first day; for a report 30 days by default.
-    #[arg(long, value_name = "DAY", requires = "table", value_parser = word)]
+    #[arg(long, value_name = "DAY", value_parser = word)]
     since: Option<String>,
     /// The last day; today by default.
-    #[arg(long, value_name = "DAY", requires = "table", value_parser = word)]
+    #[arg(long, value_name = "DAY", value_parser = word)]
     until: Option<String>,
     #[command(flatten)]
     asking: Asking,
 }
-
-const EXAMPLES: &str = "\
-Examples:
-  roost warehouse query SELECT DISTINCT event FROM events --since 2026-01-31
-  roost reports show active-users
-  roost reports list";
 
 #[derive(Deserialize)]
 struct Answer {
@@ -52,32 +74,52 @@ struct Column {
     name: String,
 }
 
-impl Sql {
+impl Warehouse {
     /// Does what the command says.
     ///
     /// # Errors
     ///
     /// [`OperateError`]
-    pub async fn run(mut self) -> Result<(), OperateError> {
+    pub async fn run(self) -> Result<(), OperateError> {
+        let Self::Query { query, mut days } = self;
+        days.asking.answer_max = Some(QUERY_WAIT_MAX);
+        let mut sql = query.join(" ");
+        if sql == "-" {
+            sql = std::io::read_to_string(std::io::stdin())
+                .map_err(|it| OperateError::Refused(format!("standard input: {it}")))?;
+        }
+        days.show(Method::POST, "sql", Some(json!({ "sql": sql }))).await
+    }
+}
+
+impl Reports {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        match self {
+            Self::List(asking) => list(&asking).await,
+            Self::Show { report, days } => {
+                days.show(Method::GET, &format!("reports/{report}/results"), None).await
+            }
+        }
+    }
+}
+
+impl Days {
+    /// Prints the rows that a path has for these days.
+    async fn show(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+    ) -> Result<(), OperateError> {
         let days = [("from", &self.since), ("to", &self.until)];
         let days = days.iter().filter_map(|(name, day)| Some(format!("{name}={}", day.as_ref()?)));
         let days = days.collect::<Vec<_>>().join("&");
-        let (method, path, body) = match (&self.report, &*self.query.join(" ")) {
-            (Some(name), _) => (Method::GET, format!("reports/{name}/results?{days}"), None),
-            (None, "") => return self.list().await,
-            (None, sql) => {
-                self.asking.answer_max = Some(QUERY_WAIT_MAX);
-                let sql = if sql == "-" {
-                    std::io::read_to_string(std::io::stdin())
-                } else {
-                    Ok(sql.to_owned())
-                };
-                let sql =
-                    sql.map_err(|it| OperateError::Refused(format!("standard input: {it}")))?;
-                (Method::POST, format!("sql?{days}"), Some(json!({ "sql": sql })))
-            }
-        };
-        let answer = self.asking.send(method, &path, body).await?;
+        let answer = self.asking.send(method, &format!("{path}?{days}"), body).await?;
         let Answer { columns, rows } = read(&answer)?;
         let mut table = Table::new(&columns.iter().map(|it| &*it.name).collect::<Vec<_>>());
         for row in rows {
@@ -86,26 +128,22 @@ impl Sql {
         print(&self.asking, &answer, &table.to_string());
         Ok(())
     }
+}
 
-    async fn list(&self) -> Result<(), OperateError> {
-        let (answer, reports) = self.asking.list::<Value>("reports").await?;
-        let mut table = Table::new(&["report", "days", "schedule", "last run", "error"]);
-        for it in reports {
-            let set = &it["report"];
-            table.row(
-                [&set["name"], &set["days"], &set["schedule"], &it["ran_at"], &it["error"]]
-                    .map(cell)
-                    .into(),
-            );
-        }
-        print(&self.asking, &answer, &table.to_string());
-        hint(
-            &self.asking,
-            &answer["reports"],
-            "There are no reports. docs/warehouse.md shows how to add one.",
+async fn list(asking: &Asking) -> Result<(), OperateError> {
+    let (answer, reports) = asking.list::<Value>("reports").await?;
+    let mut table = Table::new(&["report", "days", "schedule", "last run", "error"]);
+    for it in reports {
+        let set = &it["report"];
+        table.row(
+            [&set["name"], &set["days"], &set["schedule"], &it["ran_at"], &it["error"]]
+                .map(cell)
+                .into(),
         );
-        Ok(())
     }
+    print(asking, &answer, &table.to_string());
+    hint(asking, &answer["items"], "There are no reports. docs/warehouse.md shows how to add one.");
+    Ok(())
 }
 
 /// Texts come from anywhere, and must not steer the terminal. Long ones are cut, since all cells of a column are padded.

@@ -62,7 +62,7 @@ impl Status {
             None
         };
         let text = if asking.json {
-            let (nodes, shards, backups) = (&of_nodes["nodes"], &of_shards["shards"], backups.ok());
+            let (nodes, shards, backups) = (&of_nodes["items"], &of_shards["items"], backups.ok());
             let all = json!({ "nodes": nodes, "shards": shards, "backups": backups, "is_paused": is_paused, "unsafe": risks });
             format!("{all}\n")
         } else {

@@ -12,6 +12,13 @@ impl Table {
         Self(vec![head.iter().map(|it| escaped(it)).collect()])
     }
 
+    /// A table for JSON objects, and the field of each column. A column is a field, or `heading=field`.
+    pub(super) fn of_fields<'a>(columns: &[&'a str]) -> (Self, Vec<&'a str>) {
+        let split = columns.iter().map(|&it| it.split_once('=').unwrap_or((it, it)));
+        let (head, fields): (Vec<_>, Vec<_>) = split.unzip();
+        (Self::new(&head), fields)
+    }
+
     /// Adds a row. Its cells are [`escaped`].
     pub fn row(&mut self, cells: Vec<String>) {
         self.0.push(cells.into_iter().map(|it| escaped(&it)).collect());

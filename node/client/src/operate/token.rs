@@ -26,7 +26,7 @@ const EXAMPLES: &str = "\
 Examples:
   roost token
   roost token --config /etc/roost/roost.toml
-  curl -H \"Authorization: Bearer $(roost token)\" http://127.0.0.1:8080/v1/operator/nodes";
+  curl -H \"Authorization: Bearer $(roost token)\" http://127.0.0.1:8080/v2/operator/nodes";
 
 impl Token {
     /// Prints the token.

@@ -15,12 +15,9 @@ const STATES: [&str; 3] = ["pending", "delivered", "failed"];
 
 /// Sends events to your servers, shows and replays deliveries, and has writes checked.
 #[derive(Args, Clone, Debug)]
-#[command(args_conflicts_with_subcommands = true)]
 pub struct Webhooks {
     #[command(subcommand)]
-    command: Option<Command>,
-    #[command(flatten)]
-    asking: Asking,
+    command: Command,
 }
 
 #[derive(Clone, Debug, Subcommand)]
@@ -30,8 +27,6 @@ enum Command {
     List(Asking),
     /// Creates a webhook and prints its secret, or changes the settings that are named.
     #[command(
-        alias = "add",
-        alias = "create",
         after_help = "Examples:\n  roost webhooks set shop --url https://shop.example/hooks --events posts.published"
     )]
     Set {
@@ -157,39 +152,38 @@ impl Webhooks {
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         const QUEUED: &str = "Sending has begun; `roost webhooks deliveries` shows the result.";
-        let (of, method, below, body, text) =
-            match self.command.unwrap_or(Command::List(self.asking)) {
-                Command::List(asking) => return list(&asking).await,
-                Command::Check(check) => return check.run().await,
-                Command::Set { of, settings: it } => {
-                    let changes = json!({
-                        "url": it.url, "events": it.events, "timeout_seconds": it.timeout_seconds,
-                        "concurrency": it.concurrency, "retry_seconds": it.retry_seconds,
-                    });
-                    return of.set(&changes).await;
-                }
-                Command::Disable(of) => return of.set(&json!({ "is_disabled": true })).await,
-                Command::Enable(of) => return of.set(&json!({ "is_disabled": false })).await,
-                Command::Deliveries { of, delivery: Some(id), .. } => return of.delivery(id).await,
-                Command::Deliveries { of, state, .. } => return of.deliveries(state).await,
-                Command::Test(of) => (of, Method::POST, "/test".to_owned(), None, QUEUED),
-                Command::Replay { of, delivery: Some(id), .. } => {
-                    (of, Method::POST, format!("/deliveries/{id}/replay"), None, QUEUED)
-                }
-                Command::Replay { of, state, since, .. } => {
-                    let body = Some(json!({ "state": state, "since": since }));
-                    (of, Method::POST, "/replay".to_owned(), body, QUEUED)
-                }
-                Command::Secret(of) => (of, Method::GET, "/secret".to_owned(), None, ""),
-                Command::Rotate { of, overlap_seconds } => {
-                    let body = Some(json!({ "overlap_seconds": overlap_seconds }));
-                    (of, Method::POST, "/secret".to_owned(), body, "")
-                }
-                Command::Delete(of) => {
-                    of.get("").await?;
-                    (of, Method::DELETE, String::new(), None, "The webhook is deleted.")
-                }
-            };
+        let (of, method, below, body, text) = match self.command {
+            Command::List(asking) => return list(&asking).await,
+            Command::Check(check) => return check.run().await,
+            Command::Set { of, settings: it } => {
+                let changes = json!({
+                    "url": it.url, "events": it.events, "timeout_seconds": it.timeout_seconds,
+                    "concurrency": it.concurrency, "retry_seconds": it.retry_seconds,
+                });
+                return of.set(&changes).await;
+            }
+            Command::Disable(of) => return of.set(&json!({ "is_disabled": true })).await,
+            Command::Enable(of) => return of.set(&json!({ "is_disabled": false })).await,
+            Command::Deliveries { of, delivery: Some(id), .. } => return of.delivery(id).await,
+            Command::Deliveries { of, state, .. } => return of.deliveries(state).await,
+            Command::Test(of) => (of, Method::POST, "/test".to_owned(), None, QUEUED),
+            Command::Replay { of, delivery: Some(id), .. } => {
+                (of, Method::POST, format!("/deliveries/{id}/replay"), None, QUEUED)
+            }
+            Command::Replay { of, state, since, .. } => {
+                let body = Some(json!({ "state": state, "since": since }));
+                (of, Method::POST, "/replay".to_owned(), body, QUEUED)
+            }
+            Command::Secret(of) => (of, Method::GET, "/secret".to_owned(), None, ""),
+            Command::Rotate { of, overlap_seconds } => {
+                let body = Some(json!({ "overlap_seconds": overlap_seconds }));
+                (of, Method::POST, "/secret".to_owned(), body, "")
+            }
+            Command::Delete(of) => {
+                of.get("").await?;
+                (of, Method::DELETE, String::new(), None, "The webhook is deleted.")
+            }
+        };
         let answer = of.asking.send(method, &of.path(&below), body).await?;
         print(&of.asking, &answer, answer["secret"].as_str().unwrap_or(text));
         Ok(())

@@ -147,7 +147,7 @@ impl Operator {
             while order["renews_at"].is_null() {
                 sleep(POLL_PERIOD).await;
                 let all = self.send(Method::GET, "certificates", None).await?;
-                let mut all = all["certificates"].as_array().into_iter().flatten();
+                let mut all = all["items"].as_array().into_iter().flatten();
                 order = all.find(|it| it["host"] == host).cloned().unwrap_or_default();
             }
             if order["expires_at"].is_string() {
@@ -165,6 +165,6 @@ impl Operator {
         path: &str,
         body: Option<Value>,
     ) -> Result<Value, SetupError> {
-        Ok(self.0.request(method, format!("/v1/operator/{path}"), body).await?)
+        Ok(self.0.request(method, format!("/v2/operator/{path}"), body).await?)
     }
 }

@@ -1,4 +1,4 @@
-//! `/v1/drive/archive`: a folder, or some of its entries, as a streamed ZIP archive. The operator's exports use it too.
+//! `/v2/drive/archive`: a folder, or some of its entries, as a streamed ZIP archive. The operator's exports use it too.
 //!
 //! All entries are listed first, so that what can be refused is refused with a status. A later failure breaks the response
 //! off before the central directory, without which it is no archive.
@@ -36,7 +36,7 @@ use crate::uploaded::{member_name, original};
 use crate::zip::{Directory, Member, portable};
 
 pub(crate) const ARCHIVE: Adapter =
-    Adapter { name: "DownloadDriveArchive", method: MethodFilter::GET, path: "/v1/drive/archive" };
+    Adapter { name: "DownloadDriveArchive", method: MethodFilter::GET, path: "/v2/drive/archive" };
 
 /// Takes the parameters from a form, whose names may be too many for an address.
 pub(crate) const SELECTION: Adapter =
@@ -44,11 +44,11 @@ pub(crate) const SELECTION: Adapter =
 
 /// The operator's copy of the drive of any account.
 pub(crate) const EXPORT: Adapter =
-    Adapter { name: "ExportDrive", path: "/v1/operator/accounts/{handle}/drive", ..ARCHIVE };
+    Adapter { name: "ExportDrive", path: "/v2/operator/accounts/{handle}/drive", ..ARCHIVE };
 
 /// The operator's copy of the uploaded files of any account.
 pub(crate) const EXPORT_FILES: Adapter =
-    Adapter { name: "ExportFiles", path: "/v1/operator/accounts/{handle}/files", ..ARCHIVE };
+    Adapter { name: "ExportFiles", path: "/v2/operator/accounts/{handle}/files", ..ARCHIVE };
 
 /// The list of entries needs more than [`LIST_BYTES_MAX`].
 pub(crate) const TOO_MANY: ProblemClass = ProblemClass { status: 422, code: "drive_archive_size" };

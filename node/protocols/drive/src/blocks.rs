@@ -20,10 +20,10 @@ use crate::session::Session;
 use crate::storing::incomplete;
 
 pub(crate) const SEND: Adapter =
-    Adapter { name: "SendDriveBlocks", method: MethodFilter::POST, path: "/v1/drive/blocks" };
+    Adapter { name: "SendDriveBlocks", method: MethodFilter::POST, path: "/v2/drive/blocks" };
 
 pub(crate) const FETCH: Adapter =
-    Adapter { name: "FetchDriveRanges", method: MethodFilter::POST, path: "/v1/drive/ranges" };
+    Adapter { name: "FetchDriveRanges", method: MethodFilter::POST, path: "/v2/drive/ranges" };
 
 /// Longest body with blocks, in bytes. It is held in memory.
 pub(crate) const BODY_BYTES_MAX: u64 = 16 << 20;

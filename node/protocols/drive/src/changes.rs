@@ -1,4 +1,4 @@
-//! `GET /v1/drive/changes`, which waits for changes if the client wants to.
+//! `GET /v2/drive/changes`, which waits for changes if the client wants to.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::part::Stores;
 use crate::session::{Session, json};
 
 pub(crate) const POLL: Adapter =
-    Adapter { name: "ListDriveChanges", method: MethodFilter::GET, path: "/v1/drive/changes" };
+    Adapter { name: "ListDriveChanges", method: MethodFilter::GET, path: "/v2/drive/changes" };
 
 /// Longest wait, in seconds: below the minute after which proxies give up.
 pub(crate) const WAIT_SECONDS_MAX: u64 = 50;

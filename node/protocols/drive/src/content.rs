@@ -21,10 +21,10 @@ use crate::part::Stores;
 use crate::session::Session;
 
 pub(crate) const UPLOAD: Adapter =
-    Adapter { name: "UploadDriveFile", method: MethodFilter::PUT, path: "/v1/drive/content" };
+    Adapter { name: "UploadDriveFile", method: MethodFilter::PUT, path: "/v2/drive/content" };
 
 pub(crate) const DOWNLOAD: Adapter =
-    Adapter { name: "DownloadDriveFile", method: MethodFilter::GET, path: "/v1/drive/content" };
+    Adapter { name: "DownloadDriveFile", method: MethodFilter::GET, path: "/v2/drive/content" };
 
 pub(crate) const DOWNLOAD_FILE: Adapter =
     Adapter { name: "DownloadFile", method: MethodFilter::GET, path: "/files/download" };

@@ -22,7 +22,7 @@ const BUCKET: &str = ".drive";
 
 const ADVICE: &str = "Log in with the id and the secret of an access key for the bucket `.drive`.";
 
-/// The routes under `/v1/drive/` that an access key opens. A lost device can neither share files nor empty the trash.
+/// The routes under `/v2/drive/` that an access key opens. A lost device can neither share files nor empty the trash.
 const ROUTES: [(Intent, &str, &str); 5] = [
     (
         Intent::Read,
@@ -68,7 +68,7 @@ pub(crate) fn accept_keys(node: &mut Mount<'_>) {
 }
 
 impl Login {
-    /// The login of a request to an adapter under `/v1/drive`.
+    /// The login of a request to an adapter under `/v2/drive`.
     pub(crate) fn of_route(head: &Parts) -> Self {
         let method = if head.method == Method::HEAD { "GET" } else { head.method.as_str() };
         authorization(&head.headers, "Bearer")
@@ -114,7 +114,7 @@ impl Login {
 impl Key {
     /// Reads the token `ID:SECRET`, if such keys open the route.
     fn of_route(token: &str, method: &str, path: &str) -> Option<Self> {
-        let (route, (id, secret)) = (path.strip_prefix("/v1/drive/")?, token.split_once(':')?);
+        let (route, (id, secret)) = (path.strip_prefix("/v2/drive/")?, token.split_once(':')?);
         let found =
             ROUTES.iter().find(|it| it.1 == method && it.2.split(' ').any(|it| it == route));
         Some(Self { id: Some(id.parse().ok()?), secret: secret.to_owned(), intent: found?.0 })

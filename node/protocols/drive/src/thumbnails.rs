@@ -1,4 +1,4 @@
-//! `GET /v1/drive/thumbnail`: a picture in a small size, made on request and kept in the edge cache.
+//! `GET /v2/drive/thumbnail`: a picture in a small size, made on request and kept in the edge cache.
 
 use std::fmt::Display;
 use std::panic::catch_unwind;
@@ -35,7 +35,7 @@ use crate::reading::has_extension;
 use crate::session::Session;
 
 pub(crate) const THUMBNAIL: Adapter =
-    Adapter { name: "ShowDriveThumbnail", method: MethodFilter::GET, path: "/v1/drive/thumbnail" };
+    Adapter { name: "ShowDriveThumbnail", method: MethodFilter::GET, path: "/v2/drive/thumbnail" };
 
 /// The file is no picture, or is damaged or too large.
 pub(crate) const NO_THUMBNAIL: ProblemClass =

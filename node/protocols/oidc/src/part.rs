@@ -29,7 +29,7 @@ pub struct Oidc(Vec<Provider>);
 #[derive(JsonSchema, Serialize)]
 #[schemars(inline)]
 struct LoginProviders {
-    providers: Vec<LoginProvider>,
+    items: Vec<LoginProvider>,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -64,13 +64,13 @@ impl Part for Oidc {
             name: name.clone(),
             label: label.as_ref().unwrap_or(name).clone(),
         };
-        let list = LoginProviders { providers: self.0.iter().map(shown).collect() };
+        let list = LoginProviders { items: self.0.iter().map(shown).collect() };
         let list = serde_json::to_string(&list).expect("it is plain data");
         let summary = "Lists the OpenID Connect providers with which users can log in.";
         let page = Page {
             schema: node.description.schema::<LoginProviders>(),
-            list: Some("providers"),
-            ..Page::json("ListLoginProviders", "/v1/login-providers", summary)
+            list: Some("items"),
+            ..Page::json("ListLoginProviders", "/v2/login-providers", summary)
         };
         let list = ([(CONTENT_TYPE, "application/json")], list);
         node.page(&page, move |_| std::future::ready(Ok(list.clone().into_response())));

@@ -8,10 +8,8 @@ use client::operate::asking::{Asking, OperateError};
 use client::operate::moves::word;
 use client::operate::progress::{hint, print, read};
 use client::operate::table::{Table, or_dash};
-use serde_json::json;
-use upstreams::upstreams::api::{
-    ProxyRoute, SetUpstream, UNIX_SCHEME, UpstreamList, UpstreamServer,
-};
+use serde_json::{Value, json};
+use upstreams::upstreams::api::{ProxyRoute, SetUpstream, UNIX_SCHEME, UpstreamServer};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -20,16 +18,16 @@ Examples:
 
 /// The arguments of the command.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 pub(crate) struct Upstreams {
     #[command(subcommand)]
-    command: Option<Command>,
-    #[command(flatten)]
-    asking: Asking,
+    command: Command,
 }
 
 #[derive(Clone, Debug, Subcommand)]
 enum Command {
+    /// Lists the upstreams.
+    #[command(after_help = "Examples:\n  roost upstreams list")]
+    List(Asking),
     /// Puts an application behind the proxy. A repeat replaces its servers or a redirect, and keeps other rules.
     #[command(after_help = EXAMPLES)]
     Add(Add),
@@ -65,18 +63,19 @@ struct Add {
 impl Upstreams {
     pub(crate) async fn run(self) -> Result<(), OperateError> {
         match self.command {
-            None => {
-                let answer = self.asking.send(Method::GET, "upstreams", None).await?;
-                let list: UpstreamList = read(&json!({ "upstreams": answer["upstreams"] }))?;
-                print(&self.asking, &answer, &table(list.upstreams.iter().map(|it| &it.upstream)));
+            Command::List(asking) => {
+                let (answer, items) = asking.list::<Value>("upstreams").await?;
+                let all = items.iter().map(|it| read(&it["upstream"]));
+                let all: Vec<SetUpstream> = all.collect::<Result<_, _>>()?;
+                print(&asking, &answer, &table(all.iter()));
                 hint(
-                    &self.asking,
-                    &answer["upstreams"],
+                    &asking,
+                    &answer["items"],
                     "There are no upstreams. Add one with `roost upstreams add HOST SERVER`.",
                 );
             }
-            Some(Command::Add(add)) => add.run().await?,
-            Some(Command::Delete { name, asking }) => {
+            Command::Add(add) => add.run().await?,
+            Command::Delete { name, asking } => {
                 let path = format!("upstreams/{name}");
                 // A mistyped name is an error.
                 asking.send(Method::GET, &path, None).await?;

@@ -147,7 +147,7 @@ pub(crate) fn show_servers(node: &mut Mount<'_>, proxy: &Arc<ReverseProxy>) {
     let action = Action {
         name: "ReadUpstreamHealth",
         method: Method::Get,
-        path: "/v1/operator/upstreams/{name}/health",
+        path: "/v2/operator/upstreams/{name}/health",
         summary: "Asks how the servers of an upstream stand, as the node that answers sees them.",
         problems: &[UpstreamError::Unknown.problem().class],
     };

@@ -13,26 +13,21 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use store_transfer::{JsonLines, Options, Output, compare, export, import};
 
-const PATH: &str = "/v1/stores";
+const PATH: &str = "/v2/stores";
 
 /// Shows the key-value stores of a cluster; creates, changes and deletes them and their access keys.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 pub(crate) struct Stores {
     #[command(subcommand)]
-    command: Option<Command>,
-    #[command(flatten)]
-    asking: Asking,
+    command: Command,
 }
-
-const EXAMPLES: &str = "\
-Examples:
-  roost stores list
-
-A volatile store counts hits, misses and evictions from the last change of its leaders.";
 
 #[derive(Clone, Debug, Subcommand)]
 enum Command {
+    /// Lists the stores with their usage.
+    #[command(after_help = "Examples:\n  roost stores list\n\n\
+        A volatile store counts hits, misses and evictions from the last change of its leaders.")]
+    List(Asking),
     /// Creates a store. Its layout and its durability never change.
     #[command(after_help = "Examples:\n  roost stores create jobs\n  \
         roost stores create cache --layout sharded --durability volatile --eviction lfu")]
@@ -203,26 +198,26 @@ impl Stores {
     /// Does what the command says.
     pub(crate) async fn run(self) -> Result<(), OperateError> {
         match self.command {
-            None => list(&self.asking).await,
-            Some(Command::Create { of, layout, durability, budget }) => {
+            Command::List(asking) => list(&asking).await,
+            Command::Create { of, layout, durability, budget } => {
                 let mut body = budget.body();
                 body["store"] = of.store.as_str().into();
                 (body["layout"], body["durability"]) = (layout.into(), durability.into());
                 of.show(&of.asking.request(Method::POST, PATH.to_owned(), Some(body)).await?)
             }
-            Some(Command::Set { of, budget }) => {
+            Command::Set { of, budget } => {
                 of.show(&of.send(Method::PUT, "", Some(budget.body())).await?)
             }
-            Some(Command::Delete(of)) => of.delete("", "The store is deleted.").await,
-            Some(Command::CreateKey { of, label, read_only }) => {
+            Command::Delete(of) => of.delete("", "The store is deleted.").await,
+            Command::CreateKey { of, label, read_only } => {
                 let label = label.unwrap_or_default();
                 of.create_key(json!({ "label": label, "is_read_only": read_only })).await
             }
-            Some(Command::ListKeys(of)) => of.list_keys().await,
-            Some(Command::DeleteKey { of, id }) => {
+            Command::ListKeys(of) => of.list_keys().await,
+            Command::DeleteKey { of, id } => {
                 of.delete(&format!("/access-keys/{id}"), "The access key is deleted.").await
             }
-            Some(Command::Transfer(transfer)) => {
+            Command::Transfer(transfer) => {
                 transfer.run().map_err(|it| OperateError::Refused(it.to_string()))
             }
         }
@@ -276,7 +271,7 @@ impl OfStore {
     async fn list_keys(&self) -> Result<(), OperateError> {
         let answer = self.send(Method::GET, "/access-keys", None).await?;
         let mut table = Table::new(&["id", "access", "created", "label"]);
-        for key in read::<Vec<AccessKey>>(&answer["access_keys"])? {
+        for key in read::<Vec<AccessKey>>(&answer["items"])? {
             let access = if key.is_read_only { "read-only" } else { "read-write" };
             let label = or_dash(&key.label.replace(char::is_control, " "));
             table.row(vec![key.id, access.to_owned(), key.created_at, label]);
@@ -284,7 +279,7 @@ impl OfStore {
         print(&self.asking, &answer, &table.to_string());
         hint(
             &self.asking,
-            &answer["access_keys"],
+            &answer["items"],
             "There are no access keys. Create one with `roost stores create-key STORE`.",
         );
         Ok(())
@@ -323,14 +318,14 @@ async fn list(asking: &Asking) -> Result<(), OperateError> {
     let (mut stores, mut path) = (Vec::new(), Some(format!("{PATH}?limit=50")));
     while let Some(next) = path {
         let page = asking.request(Method::GET, next, None).await?;
-        stores.extend(read::<Vec<Value>>(&page["stores"])?);
+        stores.extend(read::<Vec<Value>>(&page["items"])?);
         path = page["next"].as_str().map(|it| format!("{PATH}?limit=50&cursor={it}"));
     }
-    let answer = json!({ "stores": stores });
-    print(asking, &answer, &store_table(&read::<Vec<_>>(&answer["stores"])?));
+    let answer = json!({ "items": stores, "next": null });
+    print(asking, &answer, &store_table(&read::<Vec<_>>(&answer["items"])?));
     hint(
         asking,
-        &answer["stores"],
+        &answer["items"],
         "There are no stores. Create one with `roost stores create NAME`.",
     );
     Ok(())

@@ -98,7 +98,7 @@ impl Part for RedisPort {
         let ports = Action {
             name: "ListStorePorts",
             method: Method::Get,
-            path: "/v1/operator/store-ports",
+            path: "/v2/operator/store-ports",
             summary: "Lists the nodes that serve the Redis protocol, with their addresses.",
             problems: &[],
         };

@@ -2,7 +2,6 @@
 
 use cluster::limits::IDEMPOTENCY_KEY_TTL;
 use gateway::Plugin;
-use gateway::nouns::{Noun, Verb};
 use keys::stores::api::{CommandMemoryMib, DECISION_TTL};
 
 use crate::cli::Stores;
@@ -22,11 +21,5 @@ pub fn plugin() -> Plugin {
         .dev(crate::dev::assign_ports)
         .dev_help(crate::dev::HELP)
         .part::<crate::RedisPort>()
-        .nouns(NOUNS)
         .command("stores", about, Stores::run)
 }
-
-const NOUNS: &[Noun] = &[Noun::extend("stores", STORES)];
-
-const STORES: &[Verb] =
-    &[Verb::command("list", "stores").takes("").about("Lists the stores with their usage")];

@@ -10,7 +10,7 @@ use crate::show::{ADDRESS_INVALID, NOT_PLAYABLE, SHOW};
 /// Adds it to the document.
 pub(crate) fn describe(description: &mut Description) {
     let text = "Loads a manifest or a part of a video, as HLS or DASH.\n\n\
-        `GET /v1/videos/{video}` answers with the address. `Range` and `If-None-Match` work.";
+        `GET /v2/videos/{video}` answers with the address. `Range` and `If-None-Match` work.";
     Outline::new(SHOW.name, "videos", text)
         .required("path", "video", "Its id.")
         .required("path", "key", "The signature in its address.")

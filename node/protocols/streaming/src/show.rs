@@ -110,7 +110,7 @@ async fn serve(videos: Arc<Videos>, request: AdapterRequest, _: Body) -> Result<
 fn admit(path: Option<SignedPath<'_>>, head: &Parts) -> Result<(Wanted, Request), Problem> {
     let path = path.ok_or_else(|| {
         ADDRESS_INVALID.because(
-            "The address of the video is wrong or no longer valid; ask GET /v1/videos/{video} for a new one.",
+            "The address of the video is wrong or no longer valid; ask GET /v2/videos/{video} for a new one.",
         )
     })?;
     let resource = Resource::read(path.rest).ok_or_else(|| NOT_FOUND.because(NOTHING))?;
@@ -162,7 +162,7 @@ async fn attempt(
 fn text(resource: Resource, view: &VideoView, tracks: &TrackList) -> Result<String, Problem> {
     let nothing = || NOT_FOUND.because(NOTHING);
     if tracks.renditions.is_empty() {
-        let detail = "The video cannot be watched yet; GET /v1/videos/{video} says how far it is.";
+        let detail = "The video cannot be watched yet; GET /v2/videos/{video} says how far it is.";
         return Err(NOT_PLAYABLE.because(detail));
     }
     Ok(match resource {

@@ -43,7 +43,7 @@ fn upload(file: &Value) -> Value {
         "summary": summary,
         "description": format!("{summary}\n\nThe body is the file, 1 to {FILE_BYTES_MAX} bytes, and `Content-Type` its \
             media type. For uploads that can be resumed, `/files/tus` speaks tus 1.0. With `path` in place of `name` it \
-            does what `PUT /v1/drive/content` does, and answers as that."),
+            does what `PUT /v2/drive/content` does, and answers as that."),
         "tags": [TAG],
         "security": security(Access::Account),
         "parameters": [{ "name": "name", "in": "query", "required": false, "schema": name }, path, idempotency_key()],

@@ -42,7 +42,7 @@ pub(crate) const SHOW: Adapter =
 pub const CACHE_TAG: HeaderName = HeaderName::from_static("cache-tag");
 
 /// The error for clients whose address is not signed.
-const UNSIGNED: &str = "The address is not signed, or was altered. Ask for it: GET /v1/users/{user}/files/{file}/address";
+const UNSIGNED: &str = "The address is not signed, or was altered. Ask for it: GET /v2/users/{user}/files/{file}/address";
 
 /// What an address shows never changes.
 pub const FOR_EVER: HeaderValue = HeaderValue::from_static("public, max-age=31536000, immutable");

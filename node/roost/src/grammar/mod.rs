@@ -3,7 +3,6 @@
 //! - [`nouns`]: the built-in nouns
 //! - [`tree`]: the commands that help and completions show
 //! - `groups`: the headings of the help
-//! - [`respelling`]: verbs that run another command
 //! - [`route_verb`]: verbs that call a route
 //! - `schema`: flags from JSON schemas
 //! - `output`: replies as text
@@ -11,7 +10,6 @@
 mod groups;
 pub(crate) mod nouns;
 mod output;
-pub(crate) mod respelling;
 pub(crate) mod route_verb;
 mod schema;
 pub(crate) mod tree;

@@ -63,7 +63,6 @@ impl<'a> RouteVerb<'a> {
             let refuse = |_: &str| Err::<std::path::PathBuf, _>("it takes the token of an account");
             command = command
                 .mut_arg("config", |it| it.hide(true).value_parser(refuse))
-                .mut_arg("secret_file", |it| it.value_parser(refuse))
                 .mut_arg("token_file", |it| {
                     it.help("File with the token of the account, in place of the login")
                 });
@@ -74,10 +73,9 @@ impl<'a> RouteVerb<'a> {
             .about(about.split(". ").next().unwrap_or_default().to_owned())
             .long_about(about)
             .after_help(format!(
-                "Examples:\n{}\n\nIt calls {} {}.",
+                "Examples:\n{}\n\nIt calls {} {path}.",
                 example.trim_end(),
-                method.name(),
-                versioned(path)
+                method.name()
             ))
     }
 
@@ -176,7 +174,7 @@ impl<'a> RouteVerb<'a> {
 
     /// A path with the arguments in place of its parameters.
     fn filled(&self, path: &str, given: &ArgMatches) -> String {
-        self.route.parts().fold(versioned(path), |path, name| {
+        self.route.parts().fold(path.to_owned(), |path, name| {
             let value = given.get_one(id(name)).expect("it is required");
             path.replace(&format!("{{{name}}}"), &encoded(value))
         })
@@ -243,7 +241,7 @@ impl<'a> RouteVerb<'a> {
                 .filter_map(|it| it.trim_matches(['<', '>']).split(['=', '.', ':']).next()),
         );
         if !matches!(self.verb.output, VerbOutput::Record) {
-            others.extend(["limit", self.route.cursor.unwrap_or("cursor")]);
+            others.extend(["limit", "cursor"]);
         }
         let all = self.schema["properties"].as_object().into_iter().flatten();
         all.filter(move |it| !others.contains(&it.0.as_str()))
@@ -257,11 +255,6 @@ impl<'a> RouteVerb<'a> {
 /// The id of a field's argument, which no other flag has. Ids are static, and a process parses only one line.
 fn id(field: &str) -> &'static str {
     format!("field {field}").leak()
-}
-
-/// Under `/v2`, every list has `items` and `next`.
-fn versioned(path: &str) -> String {
-    path.strip_prefix("/v1/").map_or(path.to_owned(), |rest| format!("/v2/{rest}"))
 }
 
 /// Refuses what would lead to another route, even if it is escaped.

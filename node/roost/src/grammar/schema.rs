@@ -5,7 +5,7 @@ use clap::{Arg, ArgAction};
 use serde_json::Value;
 
 /// Flags of every verb. A field with such a name gets the prefix `field-`.
-const RESERVED: &str = "ca-file config help input json secret-file to token-file yes";
+const RESERVED: &str = "ca-file config help input json to token-file yes";
 
 /// The field whose flag names a file, since other users of a machine can see its command lines.
 pub(super) const PASSWORD: &str = "password";

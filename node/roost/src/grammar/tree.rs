@@ -1,103 +1,98 @@
 //! The commands that help and completions show.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Arg, Command};
 use clap_complete::Shell;
 use entity::Service;
-use gateway::nouns::{Noun, Verb, VerbTarget};
+use gateway::nouns::Noun;
+use gateway::subcommands::Subcommands;
 
 use super::groups::with_headings;
-use super::respelling::Respelling;
 use super::route_verb::RouteVerb;
 
 /// The flags that say where a command connects, and with which credential.
-pub(super) const CONNECTION: [&str; 5] = ["to", "ca_file", "token_file", "secret_file", "config"];
-
-/// The command that stays in the help although a verb runs it.
-const SHORTCUT: &str = "status";
+const CONNECTION: [&str; 4] = ["to", "ca_file", "token_file", "config"];
 
 /// The commands of a program in the grammar `NOUN VERB`.
 pub(crate) struct Tree<'a> {
     pub(crate) definition: Command,
     /// By noun and verb. The verbs that a command defines itself are not among them.
-    pub(crate) actions: BTreeMap<(&'a str, &'a str), Action<'a>>,
+    pub(crate) actions: BTreeMap<(&'a str, String), Action<'a>>,
 }
 
-/// A verb whose target the application has.
+/// What runs a verb.
 pub(crate) enum Action<'a> {
-    Command(Respelling<'a>),
+    Plugin(&'a Subcommands),
     Route(RouteVerb<'a>),
 }
 
 impl<'a> Tree<'a> {
-    /// Adds to `root` the nouns, and those of the `commands` that no verb stands for.
+    /// Adds the nouns to the `commands`, with the `verbs` of plugins and those whose routes the `services` have.
     pub(crate) fn new(
         root: Command,
-        commands: &'a Command,
+        commands: &Command,
         nouns: &[Noun],
+        verbs: &'a [(&'static str, Subcommands)],
         services: &'a [Service],
     ) -> Self {
         let all = [completions()].into_iter().chain(commands.get_subcommands().cloned());
         let mut shown: BTreeMap<_, _> = all.map(|it| (it.get_name().to_owned(), it)).collect();
-        let (mut actions, mut replaced) = (BTreeMap::new(), BTreeSet::new());
+        let mut actions = BTreeMap::new();
         for noun in nouns {
             let mut command = match (noun.about, shown.get(noun.name)) {
                 (Some(about), None) => Command::new(noun.name).about(about),
-                (None, Some(extended)) => without_flags(noun.name, extended),
+                (None, Some(extended)) => extended.clone(),
                 (Some(_), Some(_)) | (None, None) => continue,
             };
-            for verb in noun.verbs {
-                let Some(action) = Action::find(verb, commands, services) else { continue };
-                let words = format!("  {} {} {}", root.get_name(), noun.name, verb.name);
-                let mut defined = match &action {
-                    Action::Command(it) => {
-                        let name = it.command.get_name();
-                        replaced.extend((name != noun.name && name != SHORTCUT).then_some(name));
-                        it.define(&words)
-                    }
-                    Action::Route(it) => it.define(&words),
-                };
-                if let Some(about) = verb.about {
-                    defined = defined.about(about).long_about(None);
+            for (verb, action) in verbs_of(noun, root.get_name(), verbs, services) {
+                // A noun that is extended comes again.
+                if command.find_subcommand(verb.get_name()).is_some() {
+                    continue;
                 }
+                actions.insert((noun.name, verb.get_name().to_owned()), action);
                 let place = command.get_subcommands().count();
-                command = command.subcommand(defined.display_order(place));
-                actions.insert((noun.name, verb.name), action);
+                command = command.subcommand(verb.display_order(place));
             }
             if command.has_subcommands() {
                 let command = command.subcommand_required(true).arg_required_else_help(true);
-                shown.insert(noun.name.to_owned(), with_examples(command));
+                shown.insert(noun.name.to_owned(), command);
             }
         }
-        let shown = shown.into_values().filter(|it| !replaced.contains(it.get_name()));
-        let shown = shown.map(|it| {
-            let earlier = commands.find_subcommand(it.get_name());
-            let words = earlier.map_or_default(|earlier| unlisted(earlier, &it));
-            with_spellings(group_flags(it), &words)
-        });
-        let words: Vec<_> = replaced.iter().map(ToString::to_string).collect();
-        let root = with_spellings(root, &words);
+        let shown = shown.into_values().map(with_examples).map(group_flags);
         Self { definition: with_headings(root.subcommands(shown)), actions }
     }
 }
 
-impl<'a> Action<'a> {
-    fn find(verb: &'a Verb, commands: &'a Command, services: &'a [Service]) -> Option<Self> {
-        match verb.target {
-            VerbTarget::Command(words) => {
-                let command = commands.find_subcommand(words.split(' ').next()?)?;
-                Some(Self::Command(Respelling { verb, words, command }))
-            }
-            VerbTarget::Route(route) => {
-                let wanted = route.split_once(' ')?;
-                let mut routes = services.iter().flat_map(|it| &it.routes);
-                let route = routes.find(|it| (it.method.name(), it.path) == wanted)?;
-                Some(Self::Route(RouteVerb::new(verb, route)))
-            }
-        }
+/// Defines the verbs of a noun, in the order of the help: `list` first, and those that cannot be undone last.
+fn verbs_of<'a>(
+    noun: &Noun,
+    program: &str,
+    verbs: &'a [(&'static str, Subcommands)],
+    services: &'a [Service],
+) -> Vec<(Command, Action<'a>)> {
+    let mut all = Vec::new();
+    for (_, own) in verbs.iter().filter(|it| it.0 == noun.name) {
+        all.extend((own.define)().into_iter().map(|it| (it, Action::Plugin(own))));
     }
+    for verb in noun.verbs {
+        let wanted = verb.route.split_once(' ');
+        let mut routes = services.iter().flat_map(|it| &it.routes);
+        let Some(route) = routes.find(|it| Some((it.method.name(), it.path)) == wanted) else {
+            continue;
+        };
+        let route = RouteVerb::new(verb, route);
+        let mut defined = route.define(&format!("  {program} {} {}", noun.name, verb.name));
+        if let Some(about) = verb.about {
+            defined = defined.about(about).long_about(None);
+        }
+        all.push((defined, Action::Route(route)));
+    }
+    let list = all.iter().position(|it| it.0.get_name() == "list");
+    all.rotate_left(list.unwrap_or_default());
+    all.sort_by_key(|it| it.0.get_arguments().any(|it| it.get_id() == "yes"));
+    all
 }
 
 fn completions() -> Command {
@@ -112,34 +107,15 @@ fn completions() -> Command {
         )
 }
 
-fn without_flags(name: &'static str, command: &Command) -> Command {
-    let about = command.get_about().cloned().unwrap_or_default();
-    Command::new(name).about(about).subcommands(command.get_subcommands().cloned())
-}
-
-/// Gives a noun the first example of each verb.
+/// Gives a noun without examples the first example of each verb.
 fn with_examples(noun: Command) -> Command {
     let first =
         |verb: &Command| Some(format!("\n{}", verb.get_after_help()?.to_string().lines().nth(1)?));
     let examples: String = noun.get_subcommands().filter_map(first).collect();
-    noun.after_help(format!("Examples:{examples}"))
-}
-
-/// The flags and aliases that a command takes, and that the help of `shown` does not list.
-fn unlisted(command: &Command, shown: &Command) -> Vec<String> {
-    let is_listed = |long: &str| shown.get_arguments().any(|it| it.get_long() == Some(long));
-    let flags = command.get_arguments().filter_map(Arg::get_long).filter(|it| !is_listed(it));
-    let aliases = command.get_subcommands().flat_map(Command::get_all_aliases);
-    aliases.map(str::to_owned).chain(flags.map(|it| format!("--{it}"))).collect()
-}
-
-/// Ends the help with the words that readers of existing scripts look for.
-fn with_spellings(command: Command, words: &[String]) -> Command {
-    if words.is_empty() {
-        return command;
+    if examples.is_empty() || noun.get_after_help().is_some() {
+        return noun;
     }
-    let help = command.get_after_help().map_or_default(|it| format!("{it}\n\n"));
-    command.after_help(format!("{help}Earlier spellings that still work: {}", words.join(", ")))
+    noun.after_help(format!("Examples:{examples}"))
 }
 
 /// Sets the flags of the connection apart.

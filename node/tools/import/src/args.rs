@@ -60,9 +60,6 @@ pub struct Import {
     /// File with a key or the operator token, which creates the accounts whatever the site's registration mode and rate limit are.
     #[arg(long, value_name = "FILE", requires = "to")]
     pub token_file: Option<PathBuf>,
-    /// The content of `--token-file`. Prefer the file, since other users of a machine can see its command lines.
-    #[arg(long, value_name = "TOKEN", requires = "to", conflicts_with = "token_file")]
-    pub operator_token: Option<String>,
     /// How the table of posts is written.
     #[command(flatten)]
     pub form: Form,
@@ -121,7 +118,7 @@ impl Import {
             (login.to, login.authorities, Some(login.token))
         } else {
             let token = self.token_file.as_deref().map(read_token).transpose()?;
-            (self.to.clone(), read_authorities(ca_file)?, token.or(self.operator_token.clone()))
+            (self.to.clone(), read_authorities(ca_file)?, token)
         };
         let phases = Phases::open(plan, &to, &authorities, &self.state, self.concurrency.into())?;
         Ok(phases.with_operator_token(token))
@@ -129,8 +126,7 @@ impl Import {
 
     /// The login, if it applies. Scripts rely on an import to an `http://` address being anonymous.
     fn login(&self) -> Result<Option<Access>, AccessError> {
-        let has_token = self.token_file.is_some() || self.operator_token.is_some();
-        if has_token || !self.to.iter().all(|it| it.starts_with("https://")) {
+        if self.token_file.is_some() || !self.to.iter().all(|it| it.starts_with("https://")) {
             return Ok(None);
         }
         match Access::find(Role::Operator, &self.to, self.ca_file.as_deref(), None) {

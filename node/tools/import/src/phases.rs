@@ -189,16 +189,16 @@ impl Requests {
                 let handle = handle(self.plan.graph.people[item]);
                 let body = json!({ "handle": handle, "password": self.password(item) });
                 let is_operator = self.operator_token.is_some();
-                let path = if is_operator { "/v1/operator/accounts" } else { "/v1/accounts" };
+                let path = if is_operator { "/v2/operator/accounts" } else { "/v2/accounts" };
                 (Method::POST, path.to_owned(), Some(body))
             }
             Phase::Follows => {
                 let followed = &self.accounts[&self.plan.graph.follows[item].1];
-                (Method::PUT, format!("/v1/me/following/{}", followed.user), None)
+                (Method::PUT, format!("/v2/me/following/{}", followed.user), None)
             }
             Phase::Posts => {
                 let body = json!({ "body": self.plan.posts[item] });
-                (Method::POST, "/v1/me/feed".to_owned(), Some(body))
+                (Method::POST, "/v2/posts".to_owned(), Some(body))
             }
         };
         let token = match phase {

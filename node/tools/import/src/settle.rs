@@ -41,7 +41,7 @@ async fn wait(site: &Site, author: usize, expected: u64) -> Result<(), ImportErr
     let account = &site.accounts[&author];
     let call = Call {
         method: Method::GET,
-        path: format!("/v1/users/{}/counts", account.user),
+        path: format!("/v2/users/{}/counts", account.user),
         token: Some(account.token.clone()),
         key: String::new(),
         body: None,

@@ -145,7 +145,7 @@ async fn read(site: &Site, person: usize) -> Result<Vec<Item>, ImportError> {
     loop {
         let call = Call {
             method: Method::GET,
-            path: format!("/v1/me/feed?limit=100{cursor}"),
+            path: format!("/v2/me/feed?limit=100{cursor}"),
             token: Some(site.accounts[&person].token.clone()),
             key: String::new(),
             body: None,

@@ -68,7 +68,7 @@ struct Downloader<'a> {
 
 #[derive(Deserialize)]
 struct Blocks {
-    blocks: Vec<Block>,
+    items: Vec<Block>,
     next: Option<u64>,
 }
 
@@ -287,7 +287,7 @@ impl Downloader<'_> {
             let given =
                 [("content", Some(it.content.to_string())), ("cursor", Some(from.to_string()))];
             let page: Blocks = self.remote.query(Method::GET, "blocks", &given).await?;
-            blocks.extend(page.blocks.iter().map(|it| (it.hash, it.size)));
+            blocks.extend(page.items.iter().map(|it| (it.hash, it.size)));
             cursor = page.next.filter(|next| (from + 1..it.theirs.size).contains(next));
         }
         let is_whole = blocks.iter().all(|it| it.1 <= BLOCK_BYTES_MAX as u64)

@@ -16,7 +16,7 @@ struct History {
 
 #[derive(Deserialize)]
 struct Revisions {
-    revisions: Vec<Revision>,
+    items: Vec<Revision>,
 }
 
 #[derive(Deserialize)]
@@ -63,7 +63,7 @@ impl Device {
         for (path, content) in base.rebase(&self.state.remote) {
             let given = [("path", Some(self.absolute(&path)?.to_string()))];
             match self.query::<Revisions>(Method::GET, "revisions", &given).await {
-                Ok(all) if all.revisions.iter().any(|it| it.content == content) => {
+                Ok(all) if all.items.iter().any(|it| it.content == content) => {
                     base.trust(&path, content);
                 }
                 Err(error) if error.is_general() => return Err(error),

@@ -44,14 +44,14 @@ pub(crate) struct File {
 
 #[derive(Deserialize)]
 struct Listing {
-    entries: Vec<Entry>,
+    items: Vec<Entry>,
     next: Option<String>,
     changes: ChangeCursor,
 }
 
 #[derive(Deserialize)]
 pub(crate) struct ChangePage {
-    pub(crate) changes: Vec<Change>,
+    pub(crate) items: Vec<Change>,
     pub(crate) next: ChangeCursor,
     pub(crate) has_more: bool,
     latest: ChangeCursor,
@@ -99,7 +99,7 @@ impl Device {
         let Some(mut cursor) = self.state.cursor else { return };
         for _ in 0..limit.min(GATHER_MAX).as_secs() {
             let Ok(page) = self.changes(cursor, 0).await else { return };
-            if page.changes.len() < BUSY_CHANGES_MIN {
+            if page.items.len() < BUSY_CHANGES_MIN {
                 return;
             }
             cursor = page.latest;
@@ -154,7 +154,7 @@ impl Device {
             return Ok(false);
         };
         let (page, mut trees) = (self.changes(cursor, 0).await?, Vec::new());
-        if page.changes.iter().any(|it| key(&it.path) == key(&self.state.root)) {
+        if page.items.iter().any(|it| key(&it.path) == key(&self.state.root)) {
             self.check_root().await?;
         }
         if !std::mem::replace(&mut self.state.has_modes, true) {
@@ -166,7 +166,7 @@ impl Device {
         }
         self.is_dirty |= page.next != cursor;
         self.state.cursor = Some(page.next);
-        for Change { path, entry, is_tree } in page.changes {
+        for Change { path, entry, is_tree } in page.items {
             let (relative, item) =
                 (self.relative(&path)?, entry.map(|it| self.item(&it)).transpose()?);
             self.scope.add(&key(&relative));
@@ -209,7 +209,7 @@ impl Device {
                 ("cursor", cursor),
             ];
             let page: Listing = self.query(Method::GET, "entries", &given).await?;
-            for entry in page.entries {
+            for entry in page.items {
                 let item = self.item(&entry)?;
                 items.extend((!item.path.is_root()).then(|| (key(&item.path), item)));
             }

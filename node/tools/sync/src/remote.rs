@@ -72,7 +72,7 @@ impl Remote {
         self.progress.set_message(what);
     }
 
-    /// A request without a body to `/v1/drive/ROUTE`, with the parameters that have a value.
+    /// A request without a body to `/v2/drive/ROUTE`, with the parameters that have a value.
     pub(crate) async fn query<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -118,7 +118,7 @@ impl Remote {
         fill: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Bytes, SyncError> {
         let (backoff, mut why) = (entity::Backoff::new(PAUSE_MIN, PAUSE_MAX), String::new());
-        let (nodes, path) = (self.transport.nodes(), format!("/v1/drive/{route}"));
+        let (nodes, path) = (self.transport.nodes(), format!("/v2/drive/{route}"));
         for retries in 0..TRIES_MAX {
             let node = self.node.load(Relaxed);
             let request = self.transport.request(node, method.clone(), &path)?;

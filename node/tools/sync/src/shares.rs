@@ -14,7 +14,7 @@ const PAGES_MAX: usize = 1_000;
 
 #[derive(Deserialize)]
 struct Page {
-    shares: Vec<Share>,
+    items: Vec<Share>,
     next: Option<String>,
 }
 
@@ -33,7 +33,7 @@ pub(crate) async fn find(access: &Access, wanted: &str) -> Result<ShareKey, Sync
     let (mut all, mut cursor) = (Vec::new(), None);
     for _ in 0..PAGES_MAX {
         let page: Page = remote.query(Method::GET, "shares", &[("cursor", cursor)]).await?;
-        all.extend(page.shares);
+        all.extend(page.items);
         cursor = page.next;
         if cursor.is_none() {
             break;

@@ -228,7 +228,7 @@ impl Watch {
             while let Some(from) = cursor
                 && let Ok(Ok(page)) = timeout(WAIT_MAX, device.changes(from, WAIT_SECONDS)).await
             {
-                if !page.changes.is_empty() || page.has_more {
+                if !page.items.is_empty() || page.has_more {
                     return;
                 }
                 cursor = Some(page.next);

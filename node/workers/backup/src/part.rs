@@ -35,7 +35,7 @@ use crate::warnings::{
     BackupWarning, Findings, ManualBackup, manual_failure, unless_recent, warning,
 };
 
-const PATH: &str = "/v1/operator/backups";
+const PATH: &str = "/v2/operator/backups";
 
 /// The service by which nodes tell each other their [`BackupSchedule`].
 const SCHEDULES: &str = "backup.schedule";

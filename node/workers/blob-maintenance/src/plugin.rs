@@ -3,7 +3,6 @@
 use client::operate::blobs::Blobs;
 use config::SettingError;
 use gateway::Plugin;
-use gateway::nouns::{Noun, Verb};
 use gateway::plugin::DevCluster;
 
 /// Adds the blob store, the services that keep files in it, and the command `blobs`.
@@ -13,7 +12,6 @@ pub fn plugin() -> Plugin {
         .services(files::services())
         .dev(keep_shared_folder)
         .part::<crate::Storage>()
-        .nouns(NOUNS)
         .command("blobs", about, Blobs::run)
 }
 
@@ -28,8 +26,3 @@ fn keep_shared_folder(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> 
     }
     Ok(())
 }
-
-const NOUNS: &[Noun] = &[Noun::extend("blobs", BLOBS)];
-
-const BLOBS: &[Verb] =
-    &[Verb::command("status", "blobs").takes("").about("Shows the copies of blobs on the nodes")];

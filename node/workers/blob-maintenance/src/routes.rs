@@ -15,7 +15,7 @@ use runtime::report::{BlobCopies, BlobReport};
 
 use crate::stores::{NODES, Stores};
 
-const PATH: &str = "/v1/operator/blob-store/location";
+const PATH: &str = "/v2/operator/blob-store/location";
 
 /// The blobs cannot move there now.
 const MOVE_REFUSED: ProblemClass = ProblemClass { status: 409, code: "blob_move_refused" };

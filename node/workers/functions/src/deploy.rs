@@ -38,7 +38,7 @@ pub(crate) fn add_route(node: &mut Mount<'_>, runner: &Arc<Runner>) {
     let action = Action {
         name: "DeployFunction",
         method: Method::Post,
-        path: "/v1/operator/functions/{name}/versions",
+        path: "/v2/operator/functions/{name}/versions",
         summary: "Adds a version of a function, and creates that if need be. It is called on all nodes within a second.",
         problems: &[FunctionError::PROBLEMS, &[REFUSED]].concat(),
     };

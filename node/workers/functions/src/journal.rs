@@ -49,8 +49,8 @@ pub(crate) struct Journal {
 #[derive(Clone, Deserialize, JsonSchema, Serialize)]
 pub(crate) struct FunctionCall {
     /// When it began.
-    #[schemars(extend("x-v2" = "created_at"))]
-    at: Time,
+    #[serde(alias = "at")]
+    created_at: Time,
     version: u32,
     /// Method and URL without the query, the name of the event or sender, or the rule of the schedule.
     trigger: String,
@@ -123,7 +123,7 @@ impl Journal {
         Self { latest: Shared::default(), seconds }
     }
 
-    pub(crate) fn begin(version: u32, call: &Call, at: Time) -> FunctionCall {
+    pub(crate) fn begin(version: u32, call: &Call, created_at: Time) -> FunctionCall {
         let mut trigger = match call {
             Call::Fetch(it) => {
                 format!("{} {}", it.method, it.url.split('?').next().unwrap_or_default())
@@ -133,7 +133,16 @@ impl Journal {
         };
         trigger.truncate(trigger.floor_char_boundary(TRIGGER_BYTES_MAX));
         let (log, input) = (Vec::new(), Input::of(call));
-        FunctionCall { at, version, trigger, status: None, micros: 0, error: None, log, input }
+        FunctionCall {
+            created_at,
+            version,
+            trigger,
+            status: None,
+            micros: 0,
+            error: None,
+            log,
+            input,
+        }
     }
 
     pub(crate) fn end(
@@ -176,7 +185,7 @@ impl Journal {
         self.latest.with(|all| {
             // Those of deleted functions go in the end.
             if all.len() > FUNCTIONS_MAX {
-                let oldest = all.iter().min_by_key(|it| it.1.front().map(|it| it.at));
+                let oldest = all.iter().min_by_key(|it| it.1.front().map(|it| it.created_at));
                 all.remove(&oldest.map_or_default(|it| it.0.clone()));
             }
             let calls = all.entry(function.to_owned()).or_default();
@@ -195,9 +204,12 @@ impl Journal {
         });
     }
 
+    /// The calls for another node. Between nodes the time is `at`, the only name that the previous release reads.
     fn encoded(&self, function: &[u8]) -> Vec<u8> {
         let calls = self.latest.with(|it| it.get(&*String::from_utf8_lossy(function)).cloned());
-        serde_json::to_vec(&calls.unwrap_or_default()).expect("it is plain data")
+        let json = serde_json::to_string(&calls.unwrap_or_default()).expect("it is plain data");
+        // Within a text, quotes are escaped.
+        json.replace(r#"{"created_at":"#, r#"{"at":"#).into_bytes()
     }
 }
 
@@ -206,7 +218,7 @@ pub(crate) fn show(node: &mut Mount<'_>, runner: &Arc<Runner>) {
     let action = Action {
         name: "ListFunctionCalls",
         method: Method::Get,
-        path: "/v1/operator/functions/{name}/calls",
+        path: "/v2/operator/functions/{name}/calls",
         summary: "Asks all nodes for the latest 50 calls of a function, with their output.",
         problems: &[],
     };
@@ -238,7 +250,7 @@ async fn gather(runner: Arc<Runner>, name: String) -> Result<FunctionCalls, Prob
             None => all.silent_nodes += 1,
         }
     }
-    all.calls.sort_by_key(|it| std::cmp::Reverse(it.at));
+    all.calls.sort_by_key(|it| std::cmp::Reverse(it.created_at));
     all.calls.truncate(CALLS_MAX);
     Ok(all)
 }

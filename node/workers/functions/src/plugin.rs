@@ -2,7 +2,6 @@
 
 use client::operate::functions::Functions;
 use gateway::Plugin;
-use gateway::nouns::{Noun, Verb};
 
 /// Adds functions in JavaScript, and the command `functions`.
 pub fn plugin() -> Plugin {
@@ -12,11 +11,5 @@ pub fn plugin() -> Plugin {
         .services(keys::services())
         .process(isolate::WORKER_ARGUMENT, isolate::serve)
         .part::<crate::FunctionsPart>()
-        .nouns(NOUNS)
         .command("functions", about, Functions::run)
 }
-
-const NOUNS: &[Noun] = &[Noun::extend("functions", FUNCTIONS)];
-
-const FUNCTIONS: &[Verb] =
-    &[Verb::command("list", "functions").takes("").about("Lists the functions")];

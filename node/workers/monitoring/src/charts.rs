@@ -217,12 +217,12 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     let schema =
         json!({ "type": "object", "required": ["items"], "properties": { "items": items } });
     let summary = "Lists the metrics that programs have sent by OTLP.";
-    let page = Page::json("ListReceivedMetrics", "/v1/operator/received-metrics", summary);
+    let page = Page::json("ListReceivedMetrics", "/v2/operator/received-metrics", summary);
     let page = Page { access, schema, problems: &[NOT_FOUND], list: Some("items"), ..page };
     node.page(&page, move |_| list(Arc::clone(&listed)));
 
     let (path, summary) =
-        ("/v1/operator/received-metric-history", "Yields a metric of a program over time.");
+        ("/v2/operator/received-metric-history", "Yields a metric of a program over time.");
     let page = Page { access, ..Page::json("ReadReceivedMetricHistory", path, summary) };
     node.page(&page, move |request| show(Arc::clone(&shown), request));
     // It replaces the description of the page, which has no parameters.

@@ -26,7 +26,7 @@ use crate::monitor::{HISTORY, Monitor};
 use crate::rule::Labels;
 use crate::samples::Samples;
 
-const PATH: &str = "/v1/operator/metric-history";
+const PATH: &str = "/v2/operator/metric-history";
 
 /// Microseconds of a second.
 pub(crate) const SECOND: u64 = 1_000_000;

@@ -95,8 +95,8 @@ struct AlertSent {}
 /// Adds all routes.
 pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     let summary = "Lists the firing alerts, the pending ones, and those resolved within a day.";
-    let page = Page::json("ListAlerts", "/v1/operator/alerts", summary);
-    list(node, monitor, ("alerts", page), |monitor, state| async move {
+    let page = Page::json("ListAlerts", "/v2/operator/alerts", summary);
+    list(node, monitor, &page, |monitor, state| async move {
         let silences = state.silencer(monitor.client().now());
         let view =
             |(_, it): (_, &Alert)| AlertView { silenced_by: silences(it), alert: it.clone() };
@@ -105,8 +105,8 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
         alerts
     });
     let summary = "Lists the alerting rules, the built-in ones included.";
-    let page = Page::json("ListAlertRules", "/v1/operator/alert-rules", summary);
-    list(node, monitor, ("rules", page), |_, state| async move {
+    let page = Page::json("ListAlertRules", "/v2/operator/alert-rules", summary);
+    list(node, monitor, &page, |_, state| async move {
         let view = |(name, rule): (&String, &AlertRule)| AlertRuleView {
             name: name.clone(),
             is_built_in: BUILT_IN.contains_key(name),
@@ -116,14 +116,14 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
         };
         state.all_rules().into_iter().map(view).collect()
     });
-    let page = Page::json("ListSilences", "/v1/operator/silences", "Lists the silences of alerts.");
-    list(node, monitor, ("silences", page), |_, state| async move {
+    let page = Page::json("ListSilences", "/v2/operator/silences", "Lists the silences of alerts.");
+    list(node, monitor, &page, |_, state| async move {
         let all = state.silences.iter();
         all.map(|(name, it)| AlertSilenceView { name: name.clone(), silence: it.clone() }).collect()
     });
     let summary = "Lists the receivers of alerts.";
-    let page = Page::json("ListAlertReceivers", "/v1/operator/alert-receivers", summary);
-    list(node, monitor, ("receivers", page), |_, state| async move {
+    let page = Page::json("ListAlertReceivers", "/v2/operator/alert-receivers", summary);
+    list(node, monitor, &page, |_, state| async move {
         let all = state.receivers.iter();
         all.map(|(name, it)| AlertReceiverView {
             name: name.clone(),
@@ -134,13 +134,8 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     });
     let summary =
         "Lists the metrics that alerting rules can name, with the rules that match no series.";
-    let page = Page::json("ListAlertMetrics", "/v1/operator/alert-metrics", summary);
-    list(
-        node,
-        monitor,
-        ("metrics", page),
-        |monitor, _| async move { catalog::list(&monitor).await },
-    );
+    let page = Page::json("ListAlertMetrics", "/v2/operator/alert-metrics", summary);
+    list(node, monitor, &page, |monitor, _| async move { catalog::list(&monitor).await });
     node.permit(
         ALERTS.metrics(),
         &["ListAlertMetrics", "ListAlertRules", "ListAlerts", "ListSilences"],
@@ -154,7 +149,7 @@ fn add_changes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     changes::<AlertRule>(
         node,
         monitor,
-        "/v1/operator/alert-rules/{name}",
+        "/v2/operator/alert-rules/{name}",
         [
             ("SetAlertRule", "Sets an alerting rule. It replaces a built-in one of its name."),
             (
@@ -166,7 +161,7 @@ fn add_changes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     changes::<AlertSilence>(
         node,
         monitor,
-        "/v1/operator/silences/{name}",
+        "/v2/operator/silences/{name}",
         [
             ("SetSilence", "Sets a silence: matching alerts send no notification that they fire."),
             ("DeleteSilence", "Ends a silence."),
@@ -175,7 +170,7 @@ fn add_changes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     changes::<AlertReceiver>(
         node,
         monitor,
-        "/v1/operator/alert-receivers/{name}",
+        "/v2/operator/alert-receivers/{name}",
         [
             (
                 "SetAlertReceiver",
@@ -187,7 +182,7 @@ fn add_changes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     let test = Action {
         name: "TestAlertReceiver",
         method: Method::Post,
-        path: "/v1/operator/alert-receivers/{name}/test",
+        path: "/v2/operator/alert-receivers/{name}/test",
         summary: "Sends a receiver a notification of an alert with the name `Test`.",
         problems: &[NOT_SENT],
     };
@@ -197,17 +192,18 @@ fn add_changes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
 fn list<T: JsonSchema + Serialize + 'static, F: Future<Output = Vec<T>> + Send + 'static>(
     node: &mut Mount<'_>,
     monitor: &Arc<Monitor>,
-    (field, page): (&'static str, Page),
+    page: &Page,
     read: fn(Arc<Monitor>, State) -> F,
 ) {
     let items = node.description.schema::<Vec<T>>();
-    let schema = json!({ "type": "object", "required": [field], "properties": { (field): items } });
+    let schema =
+        json!({ "type": "object", "required": ["items"], "properties": { "items": items } });
     let (access, problems, monitor) = (Access::Operator, &[NOT_FOUND], Arc::clone(monitor));
-    node.page(&Page { access, schema, problems, list: Some(field), ..page }, move |_| {
+    node.page(&Page { access, schema, problems, list: Some("items"), ..*page }, move |_| {
         let reading = read(Arc::clone(&monitor), monitor.state.with(|it| it.clone()));
         async move {
             let items = reading.await;
-            Ok(Response::new(json!({ (field): items }).to_string().into()))
+            Ok(Response::new(json!({ "items": items }).to_string().into()))
         }
     });
 }

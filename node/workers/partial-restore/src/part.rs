@@ -21,7 +21,7 @@ use tasks::Shared;
 use crate::extract::{Extract, scratch_failed};
 use crate::{bucket, store};
 
-const PATH: &str = "/v1/operator/restores";
+const PATH: &str = "/v2/operator/restores";
 
 /// The scratch folder, within the data folder.
 const FOLDER: &str = "restore";

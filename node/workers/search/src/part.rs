@@ -98,7 +98,7 @@ impl Part for Search {
         let running = Arc::new(Running { client, engine, view });
 
         let (path, summary) =
-            ("/v1/operator/search", "Shows how far the search index of each node is.");
+            ("/v2/operator/search", "Shows how far the search index of each node is.");
         let show =
             Action { name: "ReadSearchStatus", method: Method::Get, path, summary, problems: &[] };
         node.permit(Permission::of("search").metrics(), &["ReadSearchStatus", "RebuildSearch"]);
@@ -106,7 +106,7 @@ impl Part for Search {
             let Some(view) = &it.view else { return Ok(it.status(BTreeMap::new())) };
             Ok(it.status(view.statuses().await))
         });
-        let path = "/v1/operator/search/rebuild";
+        let path = "/v2/operator/search/rebuild";
         let summary = "Has all nodes that are up index their rows again. Search answers meanwhile.";
         let rebuild = Action {
             name: "RebuildSearch",

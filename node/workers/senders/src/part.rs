@@ -52,7 +52,7 @@ impl Part for Notifications {
         let summary = "Yields the public key of this site for Web Push: the `applicationServerKey` of a subscription.";
         let properties = json!({ "key": { "type": "string" } });
         let schema = json!({ "type": "object", "required": ["key"], "properties": properties });
-        let page = Page::json("WebPushKey", "/v1/notifications/web-push-key", summary);
+        let page = Page::json("WebPushKey", "/v2/notifications/web-push-key", summary);
         let body = json!({ "key": senders.web_push_key() }).to_string();
         node.page(&Page { schema, ..page }, move |_| ok(Response::new(body.clone().into())));
         add_mail_page(&self.settings, node);
@@ -72,7 +72,7 @@ fn add_mail_page(settings: &Settings, node: &mut Mount<'_>) {
             "sends_reset_links": { "type": "boolean" },
         },
     });
-    let page = Page::json("ReadMailSupport", "/v1/notifications/mail", summary);
+    let page = Page::json("ReadMailSupport", "/v2/notifications/mail", summary);
     let has_relay = !settings.mail_relay.is_empty();
     let has_reset = node.gateway.client.node().registry().settings.get::<ResetByMail>() == 1;
     let body =

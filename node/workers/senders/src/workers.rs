@@ -176,7 +176,7 @@ async fn send(
     let (delivery, people) = current(delivery, driver).await?;
     let templates = ask_recent(client, [(TemplateBookId::ONLY, delivery.templates())]).await;
     let templates = templates.map_err(NotSent::later)?.into_iter().flatten();
-    let templates = templates.flat_map(|it| it.templates).collect();
+    let templates = templates.flat_map(|it| it.items).collect();
     let known = Known { people, templates, origin: origin.to_owned() };
     let message = Message::of(&delivery, compose(&delivery, &known));
     let sent = senders.send(&delivery.address, &message, key).await;

@@ -20,7 +20,7 @@ use crate::routes::{Parameters, json, trace_id};
 use crate::search::{Gaps, Telemetry};
 use crate::{jaeger_v3, service_map};
 
-const PATH: &str = "/v1/operator/jaeger/api/{*path}";
+const PATH: &str = "/v2/operator/jaeger/api/{*path}";
 
 /// Traces that a search yields, unless `limit` says otherwise, and at most.
 const TRACES: usize = 20;

@@ -10,7 +10,7 @@
 //! - `store`: segment files with Bloom filters, and their search
 //! - `query`: filters, and the words of a record
 //! - `search`: searches across the nodes
-//! - `routes`: `/v1/operator/traces`, `/logs` and `/service-map`
+//! - `routes`: `/v2/operator/traces`, `/logs` and `/service-map`
 //! - `service_map`: calls between services
 //! - `jaeger`: Jaeger's query API
 //! - `jaeger_v3`: version 3 of that API

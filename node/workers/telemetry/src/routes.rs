@@ -61,8 +61,7 @@ const SPAN_SEARCH: [(&str, &str); 3] = [
 #[derive(JsonSchema, Serialize)]
 struct RecordPage {
     /// The newest first.
-    #[schemars(extend("x-v2" = "items"))]
-    records: Vec<Record>,
+    items: Vec<Record>,
     /// The `cursor` of the next page, if there is one.
     next: Option<String>,
     /// The `after` that yields later arrivals.
@@ -90,26 +89,26 @@ pub(crate) fn add(node: &mut Mount<'_>, telemetry: &Telemetry) {
     let routes = [
         (
             "SearchLogs",
-            "/v1/operator/logs",
+            "/v2/operator/logs",
             "Searches the logs of all nodes.",
             &spans[..TIMES.len() + SEARCH.len()],
             &page,
         ),
         (
             "SearchSpans",
-            "/v1/operator/traces",
+            "/v2/operator/traces",
             "Searches the spans of all nodes.",
             &spans[..],
             &page,
         ),
         (
             "ReadTrace",
-            "/v1/operator/traces/{trace}",
+            "/v2/operator/traces/{trace}",
             "Reads the spans and log lines of a trace.",
             &[][..],
             &whole,
         ),
-        ("ReadServiceMap", "/v1/operator/service-map", "Shows who calls whom.", &TIMES[..], &map),
+        ("ReadServiceMap", "/v2/operator/service-map", "Shows who calls whom.", &TIMES[..], &map),
     ];
     for (name, path, text, parameters, schema) in routes {
         let mut outline = Outline::new(name, "operator", text).secured("operator");
@@ -140,7 +139,7 @@ async fn serve(
         return Err(UNKNOWN_FIELD.because(format!("This route has no parameter {name:?}.")));
     }
     let filter = parameters.filter()?;
-    let path = request.head.uri.path().trim_start_matches("/v1/operator/").trim_end_matches('/');
+    let path = request.head.uri.path().trim_start_matches("/v2/operator/").trim_end_matches('/');
     Ok(match path.split_once('/') {
         Some((_, trace)) => json(&whole(telemetry, trace).await?),
         None if path == "logs" => {
@@ -180,7 +179,7 @@ async fn search(
     }
     let next = found.next.map(|(time, node, ordinal)| format!("{}.{node}.{ordinal}", time.0));
     let end: Vec<_> = found.ends.iter().map(|(node, end)| format!("{node}.{end}")).collect();
-    Ok(RecordPage { records: found.records, next, end: end.join("-"), gaps: found.gaps })
+    Ok(RecordPage { items: found.records, next, end: end.join("-"), gaps: found.gaps })
 }
 
 async fn whole(telemetry: &Telemetry, trace: &str) -> Result<WholeTrace, Problem> {

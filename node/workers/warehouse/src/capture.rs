@@ -63,7 +63,7 @@ impl KeySource for CaptureKeys {
     }
 
     fn revoke(&self, _: &ListedKey, _: &mut Operating<'_>) -> Result<(), Stop> {
-        let detail = "Remove it from `capture_keys` with `PUT /v1/operator/warehouse`.";
+        let detail = "Remove it from `capture_keys` with `PUT /v2/operator/warehouse`.";
         Err(Stop::Refused(NOT_REVOCABLE.because(detail)))
     }
 }

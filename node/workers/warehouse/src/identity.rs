@@ -50,7 +50,7 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
     let action = Action {
         name: "ErasePerson",
         method: Method::Post,
-        path: "/v1/operator/warehouse/erasures",
+        path: "/v2/operator/warehouse/erasures",
         summary: "Has the next load erase the events of a person, under all linked ids.",
         problems: &[WarehouseError::PROBLEMS, &[FAILED]].concat(),
     };

@@ -28,12 +28,12 @@ use crate::report::{REPORT, fingerprint};
 const PARQUET: &str = "application/vnd.apache.parquet";
 
 const RUN_SQL: Adapter =
-    Adapter { name: "RunSql", method: MethodFilter::POST, path: "/v1/operator/sql" };
+    Adapter { name: "RunSql", method: MethodFilter::POST, path: "/v2/operator/sql" };
 
 const READ_RESULTS: Adapter = Adapter {
     name: "ReadSqlResults",
     method: MethodFilter::GET,
-    path: "/v1/operator/reports/{name}/results",
+    path: "/v2/operator/reports/{name}/results",
 };
 
 const PERMISSION: Permission = Permission::of("warehouse").auditing_access().naming(&["sql"]);

@@ -32,7 +32,6 @@ pub fn plugin() -> Plugin {
         .services(upstreams::services())
         .part::<WebhooksPart>()
         .dev(allow_loopback)
-        .nouns(&[gateway::nouns::Noun::extend("webhooks", &[])])
         .command("webhooks", about, Webhooks::run)
 }
 
@@ -70,7 +69,7 @@ impl Part for WebhooksPart {
         let action = Action {
             name: "SetWebhook",
             method: Method::Put,
-            path: "/v1/operator/webhooks/{name}",
+            path: "/v2/operator/webhooks/{name}",
             summary: "Creates a webhook with a new secret, or replaces its settings.",
             problems: WebhookError::PROBLEMS,
         };

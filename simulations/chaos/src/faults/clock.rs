@@ -113,7 +113,7 @@ fn write(scene: &Scene<'_>, node: usize) -> Result<(), Answer> {
     for number in 0..WRITES {
         let call = Call {
             method: Method::PUT,
-            path: format!("/v1/operator/probes/{number}"),
+            path: format!("/v2/operator/probes/{number}"),
             key: String::new(),
             body: json!({ "value": "" }),
         };

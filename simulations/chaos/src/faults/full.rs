@@ -43,7 +43,7 @@ const RESTART_MAX: Duration = Duration::from_secs(20);
 const RESTARTING: [&str; 3] = ["connection_broken", "no_connection", "not_ready"];
 
 /// A probe that the load does not use.
-const PROBE: &str = "/v1/operator/probes/1";
+const PROBE: &str = "/v2/operator/probes/1";
 
 pub(super) const FULL: Fault = Fault {
     name: "full",

@@ -82,7 +82,7 @@ fn body(address: SocketAddr) -> Option<TcpStream> {
     stream.set_nonblocking(true).ok()?;
     let length = BODY_BYTES + 1;
     let head = format!(
-        "POST /v1/accounts HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n\
+        "POST /v2/accounts HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n\
          content-length: {length}\r\n\r\n"
     );
     stream.write_all(head.as_bytes()).ok()?;

@@ -83,7 +83,7 @@ impl Writer<'_> {
             is_gone: false,
         });
         let post =
-            field(&self.change(author, ("POST", "/v1/me/feed".into(), Some(post))).await?, "post");
+            field(&self.change(author, ("POST", "/v2/posts".into(), Some(post))).await?, "post");
 
         if let Some(poll) = &poll {
             let origin = Call::query(&parsed(poll), &ReadOrigin {});
@@ -108,7 +108,7 @@ impl Writer<'_> {
         let Some(first) = own.first() else { return Ok(()) };
         let is_locked = self.facts.locked.insert(user) || !self.facts.locked.remove(&user);
         let profile = json!({ "is_locked": is_locked });
-        self.change(user, ("PATCH", "/v1/me/profile".into(), Some(profile))).await?;
+        self.change(user, ("PATCH", "/v2/me/profile".into(), Some(profile))).await?;
 
         let inspect = Call::query(&AuthorId(self.id(user)), &InspectPost { post: parsed(first) });
         let has_arrived =
@@ -131,7 +131,7 @@ impl Writer<'_> {
             (visibility, true);
         let id = self.site.posts.borrow()[post].post.clone();
         let change = json!({ "visibility": visibility });
-        self.change(author, ("PATCH", format!("/v1/posts/{id}"), Some(change))).await?;
+        self.change(author, ("PATCH", format!("/v2/posts/{id}"), Some(change))).await?;
         self.await_thread(&id, visibility).await
     }
 
@@ -173,13 +173,13 @@ impl Writer<'_> {
         let (next, body) = self.body(author, mentioned);
         self.facts.posts[post].texts.push(next);
         self.facts.posts[post].visibility = self.facts.visibility(&self.facts.posts[post]);
-        let path = format!("/v1/me/posts/{}", self.site.posts.borrow()[post].post);
-        self.change(author, ("PUT", path, Some(json!({ "body": body })))).await.map(drop)
+        let path = format!("/v2/posts/{}", self.site.posts.borrow()[post].post);
+        self.change(author, ("PATCH", path, Some(json!({ "body": body })))).await.map(drop)
     }
 
     pub(super) async fn delete(&mut self, post: usize) -> Result<(), String> {
         self.facts.posts[post].is_gone = true;
-        let path = format!("/v1/me/posts/{}", self.site.posts.borrow()[post].post);
+        let path = format!("/v2/posts/{}", self.site.posts.borrow()[post].post);
         self.change(self.facts.posts[post].author, ("DELETE", path, None)).await.map(drop)
     }
 
@@ -204,7 +204,7 @@ impl Writer<'_> {
         self.facts.polls.insert((owner, question));
         let open =
             json!({ "question": text(question), "choices": ["a", "b"], "lasting_seconds": 3_600 });
-        let opened = self.change(owner, ("POST", "/v1/polls".into(), Some(open))).await?;
+        let opened = self.change(owner, ("POST", "/v2/polls".into(), Some(open))).await?;
         Ok((question, field(&opened, "poll")))
     }
 
@@ -239,7 +239,7 @@ impl Writer<'_> {
         self.until(&Call::query(&LibraryId(owner), &ReadUses { file }), is_known).await?;
         let mut files = self.site.files.borrow_mut();
         if index == files.len() {
-            files.push(format!("/v1/users/{owner}/files/{file}/address?width=32"));
+            files.push(format!("/v2/users/{owner}/files/{file}/address?width=32"));
         }
         Ok(())
     }

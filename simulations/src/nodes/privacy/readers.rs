@@ -115,22 +115,25 @@ impl Visitor {
 
     fn routes(&self) -> Vec<WayOut> {
         let own = ["feed", "feed?order=ranked", "notifications", "conversations", "export"];
-        let mut routes = Vec::from(own.map(|it| (format!("/v1/me/{it}"), None)));
-        routes.push(("/v1/public/posts".to_owned(), None));
+        let mut routes = Vec::from(own.map(|it| (format!("/v2/me/{it}"), None)));
+        routes.push(("/v2/public/posts".to_owned(), None));
         let files = self.site.files.borrow();
         routes.extend(files.iter().enumerate().map(|(i, it)| (it.clone(), Some(Secret::File(i)))));
         routes.push((format!("{}/messages", self.site.conversation.borrow()), None));
         for (user, (id, _)) in self.site.accounts.borrow().iter().enumerate() {
-            routes.push((format!("/v1/search?author={id}&limit=100"), None));
-            let parts = ["posts", "comments", "counts"];
-            routes.extend(
-                parts.map(|it| (format!("/v1/users/{id}/{it}"), Some(Secret::Activity(user)))),
-            );
+            routes.push((format!("/v2/search?author={id}&limit=100"), None));
+            let activity = [
+                format!("/v2/posts?author={id}"),
+                format!("/v2/posts?author={id}&filter=comments"),
+                format!("/v2/users/{id}/counts"),
+            ];
+            routes.extend(activity.map(|it| (it, Some(Secret::Activity(user)))));
         }
         for (post, ids) in self.site.posts.borrow().iter().enumerate() {
-            let parts = ["", "/history", "/comments", "/ancestors", "/reactions"];
+            routes.push((format!("/v2/posts/{}", ids.post), Some(Secret::Thread(post))));
+            let parts = ["/history", "/comments", "/ancestors", "/reactions"];
             routes.extend(parts.map(|it| (ids.path() + it, Some(Secret::Thread(post)))));
-            routes.extend(ids.poll.iter().map(|it| (format!("/v1/polls/{it}"), None)));
+            routes.extend(ids.poll.iter().map(|it| (format!("/v2/polls/{it}"), None)));
         }
         routes
     }
@@ -142,7 +145,7 @@ impl Visitor {
         let mut channels = Vec::from(own);
         channels.push(("public:all".to_owned(), None));
         channels.push((
-            self.site.conversation.borrow().replace("/v1/conversations/", "conversation:"),
+            self.site.conversation.borrow().replace("/v2/conversations/", "conversation:"),
             None,
         ));
         let authors = accounts.iter().enumerate();

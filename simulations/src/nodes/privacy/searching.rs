@@ -17,7 +17,7 @@ impl Writer<'_> {
         for (reader, author) in (0..USERS).flat_map(|reader| (0..USERS).map(move |it| (reader, it)))
         {
             let expected = findable(&self.facts, reader, author);
-            let of_author = format!("/v1/search?author={}", self.id(author));
+            let of_author = format!("/v2/search?author={}", self.id(author));
             let texts = format!("{of_author}&kind=post,comment,message&limit=100");
             self.search_until(reader, texts, |it| found_texts(it) == expected).await?;
             // The account is the oldest hit, so no other one is checked, and the counts are those of the index.
@@ -27,7 +27,7 @@ impl Writer<'_> {
             // The numbers of the first texts are also found in handles.
             let is_distinct = |it: &&String| (0..).take(USERS).all(|user| **it != text(user));
             if let Some(text) = expected.iter().find(is_distinct) {
-                let path = format!("/v1/search?q={text}&kind=post,comment,message&matching=all");
+                let path = format!("/v2/search?q={text}&kind=post,comment,message&matching=all");
                 self.search_until(reader, path, |it| found_texts(it).iter().eq([text])).await?;
             }
         }

@@ -72,8 +72,9 @@ pub(super) struct PostIds {
 }
 
 impl PostIds {
+    /// The path below which its history, comments and reactions are.
     pub(super) fn path(&self) -> String {
-        format!("/v1/users/{}/posts/{}", self.author, self.post)
+        format!("/v2/users/{}/posts/{}", self.author, self.post)
     }
 }
 
@@ -171,7 +172,7 @@ impl Site {
         let possible = states.iter().filter(|(_, until)| until.is_none_or(|it| it >= since));
         let is_leaked = |it: &Secret| {
             !possible.clone().any(|(facts, _)| {
-                facts.allows(reader, *it) || way == "/v1/me/export" && facts.exports(reader, *it)
+                facts.allows(reader, *it) || way == "/v2/me/export" && facts.exports(reader, *it)
             })
         };
         let secrets = secrets_in(way, received, &self.posts.borrow());

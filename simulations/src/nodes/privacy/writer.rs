@@ -44,15 +44,15 @@ impl<'a> Writer<'a> {
     pub(super) async fn register(&mut self) -> Result<(), String> {
         for user in 0..USERS {
             let account = json!({ "handle": handle(user), "password": "correct horse" });
-            let made = self.ask(user, ("POST", "/v1/accounts".into(), Some(account))).await?;
+            let made = self.ask(user, ("POST", "/v2/accounts".into(), Some(account))).await?;
             self.site
                 .accounts
                 .borrow_mut()
                 .push((parsed(&field(&made, "user")), field(&made, "token")));
         }
         let channel = json!({ "kind": "channel", "name": "All" });
-        let made = self.ask(0, ("POST", "/v1/conversations".into(), Some(channel))).await?;
-        let path = format!("/v1/conversations/{}", field(&made, "conversation"));
+        let made = self.ask(0, ("POST", "/v2/conversations".into(), Some(channel))).await?;
+        let path = format!("/v2/conversations/{}", field(&made, "conversation"));
         for user in 1..USERS {
             self.ask(user, ("POST", format!("{path}/members"), Some(json!({})))).await?;
         }
@@ -118,7 +118,7 @@ impl<'a> Writer<'a> {
             let count = Call::query(&parsed(&ids.post), &CountReactions {});
             self.until(&count, |it: PostCounts| it.comments as usize == comments).await?;
             for reader in 0..USERS {
-                let read = self.ask(reader, ("GET", ids.path(), None)).await;
+                let read = self.ask(reader, ("GET", format!("/v2/posts/{}", ids.post), None)).await;
                 let is_right = read.is_ok() == self.facts.reads(&post, reader);
                 holds(is_right, || format!("user {reader} reads {read:?} of {post:?}"))?;
             }
@@ -142,12 +142,12 @@ impl<'a> Writer<'a> {
         if self.facts.follows.remove(&(follower, author)) {
             self.change(
                 author,
-                ("DELETE", format!("/v1/me/followers/{}", self.id(follower)), None),
+                ("DELETE", format!("/v2/me/followers/{}", self.id(follower)), None),
             )
             .await?;
         } else if !self.facts.is_blocked(follower, author) && !self.facts.locked.contains(&author) {
             self.facts.follows.insert((follower, author));
-            let path = format!("/v1/me/following/{}", self.id(author));
+            let path = format!("/v2/me/following/{}", self.id(author));
             self.change(follower, ("PUT", path, Some(json!({})))).await?;
         }
         self.await_follow(follower, author).await
@@ -161,7 +161,7 @@ impl<'a> Writer<'a> {
             self.facts.blocks.insert(pair);
             self.facts.follows.remove(&pair);
         }
-        self.change(user, ("PUT", format!("/v1/me/blocks/{}", self.id(other)), Some(json!({}))))
+        self.change(user, ("PUT", format!("/v2/me/blocks/{}", self.id(other)), Some(json!({}))))
             .await?;
 
         let hidden =
@@ -190,7 +190,7 @@ impl<'a> Writer<'a> {
             }
             (3 | 4, Some(own)) => {
                 self.facts.messages[own].1 = Some(next);
-                (user, ("PUT", message(own), Some(json!({ "body": text(next) }))))
+                (user, ("PATCH", message(own), Some(json!({ "body": text(next) }))))
             }
             _ => {
                 self.facts.messages.push((user, Some(next)));

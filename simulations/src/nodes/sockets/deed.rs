@@ -76,20 +76,20 @@ impl Deed {
     pub fn rpc(&self, key: &str) -> (&'static str, Value) {
         let (name, mut data) = match self {
             Self::Register { handle } => {
-                ("Register", json!({ "handle": handle, "password": PASSWORD }))
+                ("RegisterAccount", json!({ "handle": handle, "password": PASSWORD }))
             }
             Self::LogIn { handle } => ("LogIn", json!({ "handle": handle, "password": PASSWORD })),
             Self::LogOut { session } => ("EndSession", json!({ "session": session })),
-            Self::Publish { body } => ("Publish", json!({ "body": body })),
-            Self::Delete { post } => ("Delete", json!({ "post": post })),
+            Self::Publish { body } => ("CreatePost", json!({ "body": body })),
+            Self::Delete { post } => ("DeletePost", json!({ "post": post })),
             Self::Follow { user, .. } => ("FollowUser", json!({ "user": user })),
-            Self::Unfollow { user, .. } => ("Unfollow", json!({ "user": user })),
+            Self::Unfollow { user, .. } => ("UnfollowUser", json!({ "user": user })),
             Self::Page { cursor } => {
                 let mut data = json!({ "limit": PAGE_ITEMS });
                 if let Some(cursor) = cursor {
                     data["cursor"] = json!(cursor);
                 }
-                return ("HomeFeed", data);
+                return ("ReadHomeFeed", data);
             }
         };
         data["idempotency_key"] = json!(key);
@@ -101,24 +101,24 @@ impl Deed {
         match self {
             Self::Register { handle } => {
                 let body = json!({ "handle": handle, "password": PASSWORD });
-                ("POST", "/v1/accounts".to_owned(), Some(body))
+                ("POST", "/v2/accounts".to_owned(), Some(body))
             }
             Self::LogIn { handle } => {
                 let body = json!({ "handle": handle, "password": PASSWORD });
-                ("POST", "/v1/sessions".to_owned(), Some(body))
+                ("POST", "/v2/sessions".to_owned(), Some(body))
             }
-            Self::LogOut { session } => ("DELETE", format!("/v1/me/sessions/{session}"), None),
+            Self::LogOut { session } => ("DELETE", format!("/v2/me/sessions/{session}"), None),
             Self::Publish { body } => {
-                ("POST", "/v1/me/feed".to_owned(), Some(json!({ "body": body })))
+                ("POST", "/v2/posts".to_owned(), Some(json!({ "body": body })))
             }
-            Self::Delete { post } => ("DELETE", format!("/v1/me/posts/{post}"), None),
+            Self::Delete { post } => ("DELETE", format!("/v2/posts/{post}"), None),
             Self::Follow { user, .. } => {
-                ("PUT", format!("/v1/me/following/{user}"), Some(json!({})))
+                ("PUT", format!("/v2/me/following/{user}"), Some(json!({})))
             }
-            Self::Unfollow { user, .. } => ("DELETE", format!("/v1/me/following/{user}"), None),
+            Self::Unfollow { user, .. } => ("DELETE", format!("/v2/me/following/{user}"), None),
             Self::Page { cursor } => {
                 let more = cursor.as_ref().map_or_default(|it| format!("&cursor={it}"));
-                ("GET", format!("/v1/me/feed?limit={PAGE_ITEMS}{more}"), None)
+                ("GET", format!("/v2/me/feed?limit={PAGE_ITEMS}{more}"), None)
             }
         }
     }

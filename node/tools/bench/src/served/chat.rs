@@ -97,10 +97,10 @@ pub(super) async fn gather(
         api.send(&Call { method, path: path.to_owned(), token, key, body }).await
     };
     let (owner, new) = (&members[0], json!({ "kind": "channel", "name": "Benchmark" }));
-    let created = send(owner, Method::POST, "/v1/conversations", Some(new)).await?;
+    let created = send(owner, Method::POST, "/v2/conversations", Some(new)).await?;
     let id = created["conversation"].as_str().ok_or("the new conversation has no id")?;
     let (path, join) =
-        (format!("/v1/conversations/{id}"), format!("/v1/conversations/{id}/members"));
+        (format!("/v2/conversations/{id}"), format!("/v2/conversations/{id}/members"));
     let joined = async |it| send(it, Method::POST, &join, Some(json!({}))).await.map(drop);
     stream::iter(members).map(Ok).try_for_each_concurrent(usize::from(IN_FLIGHT), joined).await?;
     Ok(serde_json::from_value(send(owner, Method::GET, &path, None).await?)?)

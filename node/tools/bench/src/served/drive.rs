@@ -184,7 +184,7 @@ impl Drive {
         sync(&mut first).await?;
         let whole = sync(&mut second).await?;
         let entry = account.send(Method::GET, "entry?path=/large.bin", None).await?;
-        let stored_at: entity::Time = serde_json::from_value(entry["file"]["stored_at"].clone())?;
+        let stored_at: entity::Time = serde_json::from_value(entry["file"]["created_at"].clone())?;
         let arrived = entity::Time(second.traffic().fetched_at.load(Relaxed)).since(stored_at);
         Ok(vec![
             figure("large", "upload", mebibytes(size) / up, "MiB/s"),
@@ -259,7 +259,7 @@ impl Account {
         body: Option<Value>,
     ) -> Result<Value, ServedError> {
         let (path, token, key) =
-            (format!("/v1/drive/{route}"), Some(self.token.clone()), world::id().to_string());
+            (format!("/v2/drive/{route}"), Some(self.token.clone()), world::id().to_string());
         Ok(self.api.send(&Call { method, path, token, key, body }).await?)
     }
 }

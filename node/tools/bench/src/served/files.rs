@@ -332,7 +332,7 @@ fn compare(uploads: &[Figure], disk: f64, idle_bytes: Option<u64>) -> Vec<Figure
 async fn open(url: &str, cluster: &Cluster) -> Result<String, ServedError> {
     let api = Api::new(url)?;
     let token = register(&api, cluster).await?;
-    let (path, key) = (format!("/v1/me/buckets/{BUCKET}"), world::id().to_string());
+    let (path, key) = (format!("/v2/me/buckets/{BUCKET}"), world::id().to_string());
     let (bucket, by) = (Some(json!({})), Some(token.clone()));
     api.send(&Call { method: Method::PUT, path, token: by, key, body: bucket }).await?;
     Ok(token)

@@ -31,7 +31,7 @@ impl Http {
     /// One that is opened when it is needed.
     pub(super) fn new(url: &str, token: &str) -> Self {
         let place = url.trim_start_matches("http://").trim_end_matches('/').to_owned();
-        let route = |probe: u64| (Method::PUT, format!("/v1/operator/probes/{probe}"));
+        let route = |probe: u64| (Method::PUT, format!("/v2/operator/probes/{probe}"));
         Self { place, token: token.to_owned(), route, open: None, connection: JoinSet::new() }
     }
 

@@ -148,7 +148,7 @@ impl Queue {
         body: Option<Value>,
     ) -> Result<Value, ServedError> {
         let (token, key) = (Some(self.token.clone()), world::id().to_string());
-        let path = format!("/v1/operator/{path}");
+        let path = format!("/v2/operator/{path}");
         Ok(self.api.send(&Call { method, path, token, key, body }).await?)
     }
 
@@ -184,7 +184,7 @@ impl Queue {
     /// How many jobs were ever done.
     async fn done(&self) -> Result<u64, ServedError> {
         let answer = self.send(Method::GET, "queues", None).await?;
-        let mut queues = answer["queues"].as_array().into_iter().flatten();
+        let mut queues = answer["items"].as_array().into_iter().flatten();
         let queue = queues.find(|it| it["queue"] == QUEUE);
         Ok(queue.and_then(|it| it["counts"]["done"].as_u64()).unwrap_or_default())
     }

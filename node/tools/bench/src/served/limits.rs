@@ -19,7 +19,7 @@ use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
 
 /// Name of the rule that is set for this, and deleted afterwards.
-const RULE: &str = "/v1/operator/limits/bench";
+const RULE: &str = "/v2/operator/limits/bench";
 
 /// Until every node applies a rule.
 const RULE_SPREADS: Duration = Duration::from_secs(3);
@@ -104,7 +104,7 @@ impl Limits {
                 "algorithm": name.replace('-', "_"),
                 "limit": self.limit * self.window,
                 "window_seconds": self.window,
-                "routes": ["/v1/operator/probes/*"],
+                "routes": ["/v2/operator/probes/*"],
             });
             if *algorithm == Algorithm::TokenBucket {
                 rule["burst"] = json!(self.limit);

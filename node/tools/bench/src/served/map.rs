@@ -34,12 +34,12 @@ pub(super) struct Map {
 #[derive(Deserialize)]
 struct Nodes {
     node: u32,
-    nodes: Vec<NodeStatus>,
+    items: Vec<NodeStatus>,
 }
 
 #[derive(Deserialize)]
 struct Shards {
-    shards: Vec<ShardStatus>,
+    items: Vec<ShardStatus>,
 }
 
 /// What is waited for.
@@ -76,7 +76,7 @@ impl Map {
     ) -> Result<Result<Self, String>, ServedError> {
         let (mut by_number, mut names) = (BTreeMap::new(), BTreeMap::new());
         for url in urls {
-            let Nodes { node, nodes } = ask(url, token, "nodes").await?;
+            let Nodes { node, items: nodes } = ask(url, token, "nodes").await?;
             by_number.insert(node, url.clone());
             if let Some(away) = nodes.iter().find(|it| !it.is_there) {
                 return Ok(Err(format!("node {} is not there", away.name)));
@@ -86,7 +86,7 @@ impl Map {
         let Some(url) = urls.first() else {
             return Err(ServedError::Other("name a node with --to".to_owned()));
         };
-        let Shards { shards } = ask(url, token, "shards").await?;
+        let Shards { items: shards } = ask(url, token, "shards").await?;
         if let Some(away) = shards.iter().find(|it| !it.is_serving) {
             return Ok(Err(format!("shard {} does not serve", away.shard)));
         }
@@ -136,8 +136,8 @@ impl Copies {
     /// Asks one of the nodes.
     pub(super) async fn ask(urls: &[String], token: &str) -> Result<Self, ServedError> {
         let url = urls.first().ok_or_else(|| ServedError::Other("there is no node".to_owned()))?;
-        let Nodes { nodes, .. } = ask(url, token, "nodes").await?;
-        let Shards { shards } = ask(url, token, "shards").await?;
+        let Nodes { items: nodes, .. } = ask(url, token, "nodes").await?;
+        let Shards { items: shards } = ask(url, token, "shards").await?;
         let records = shards.iter().filter_map(|it| it.led.as_ref()).map(|it| it.records).sum();
         let (mut led, mut applied) = (BTreeMap::new(), BTreeMap::new());
         for ShardStatus { shard, leader, copies, .. } in shards {
@@ -161,7 +161,7 @@ impl Copies {
 
 /// Sums the Raft terms of all groups. Each election raises the sum, and so does a transfer of leadership.
 pub(super) async fn terms(url: &str, token: &str) -> Result<u64, ServedError> {
-    let Shards { shards } = ask(url, token, "shards").await?;
+    let Shards { items: shards } = ask(url, token, "shards").await?;
     let groups = shards.into_iter().map(|shard| {
         let term = shard.copies.into_iter().filter_map(|it| it.copy).map(|it| it.term).max();
         (shard.group.unwrap_or(shard.shard), term.unwrap_or(0))

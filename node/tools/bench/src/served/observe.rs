@@ -85,8 +85,8 @@ impl Observe {
                 (|it| format!("traces/{}", trace(it))) as fn(u64) -> String,
                 ("spans", TRACE_RECORDS),
             ),
-            ("rare_word", |it| format!("logs?text=order{it}"), ("records", 1)),
-            ("common_word", |_| "logs?text=warehouse".to_owned(), ("records", 100)),
+            ("rare_word", |it| format!("logs?text=order{it}"), ("items", 1)),
+            ("common_word", |_| "logs?text=warehouse".to_owned(), ("items", 100)),
         ];
         for (case, path, (list, expected)) in searches {
             let mut took = Latencies::default();

@@ -20,7 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Longest wait for a move or a backup.
 const TIMEOUT: Duration = Duration::from_mins(10);
 
-/// Client for the routes under `/v1/operator`.
+/// Client for the routes under `/v2/operator`.
 pub(super) struct Operator {
     api: Api,
     token: String,
@@ -123,7 +123,7 @@ impl Operator {
         path: &str,
         body: Option<Value>,
     ) -> Result<Value, ServedError> {
-        let (path, token) = (format!("/v1/operator/{path}"), Some(self.token.clone()));
+        let (path, token) = (format!("/v2/operator/{path}"), Some(self.token.clone()));
         let key = world::id().to_string();
         Ok(self.api.send(&Call { method, path, token, key, body }).await?)
     }

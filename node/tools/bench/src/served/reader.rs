@@ -156,7 +156,7 @@ impl Voice {
 
     async fn attempt(&self, body: &str, key: &str) -> Outcome {
         let (method, data) = match &self.conversation {
-            None => ("Publish", json!({ "body": body, "idempotency_key": key })),
+            None => ("CreatePost", json!({ "body": body, "idempotency_key": key })),
             Some(it) => {
                 ("SendMessage", json!({ "conversation": it, "body": body, "client_id": key }))
             }

@@ -99,7 +99,7 @@ impl Recommend {
                 if digest[0] < HELD_OUT_BELOW {
                     held_out.entry(from).or_default().insert(to);
                 } else {
-                    let path = format!("/v1/me/following/{}", people.field(to, "user"));
+                    let path = format!("/v2/me/following/{}", people.field(to, "user"));
                     follows.push(people.request(from, Method::PUT, &path, "{}"));
                 }
             }
@@ -125,7 +125,7 @@ impl Recommend {
             authors.request(
                 *item,
                 Method::POST,
-                "/v1/me/feed",
+                "/v2/posts",
                 &json!({ "body": format!("item_{item}") }).to_string(),
             )
         };
@@ -144,7 +144,7 @@ impl Recommend {
         for round in 0..longest.div_ceil(VIEWS_MAX) {
             let reports = histories.iter().filter_map(|(user, views)| {
                 let body = json!({ "views": views.chunks(VIEWS_MAX).nth(round)? }).to_string();
-                Some(people.request(*user, Method::POST, "/v1/me/views", &body))
+                Some(people.request(*user, Method::POST, "/v2/me/views", &body))
             });
             site.send(&reports.collect::<Vec<_>>()).await?;
         }
@@ -171,7 +171,7 @@ impl Recommend {
         if held_out.is_empty() {
             return Ok(Vec::new());
         }
-        let path = format!("/v1/me/recommendations?kind={kind}&limit=10");
+        let path = format!("/v2/me/recommendations?kind={kind}&limit=10");
         let ask = |person: &u64| people.request(*person, Method::GET, &path, "");
         let requests: Vec<_> = held_out.keys().map(ask).collect();
         site.settle(&requests[..requests.len().min(POLL.2)]).await?;
@@ -230,7 +230,7 @@ impl Site {
         let numbers: BTreeSet<u64> = numbers.collect();
         let register = |number: &u64| Request {
             method: Method::POST,
-            path: "/v1/operator/accounts".to_owned(),
+            path: "/v2/operator/accounts".to_owned(),
             token: self.operator.clone(),
             body: json!({ "handle": format!("{role}_{number}"), "password": "only for the bench" })
                 .to_string(),

@@ -107,7 +107,7 @@ async fn publish(
     let mut number = 0;
     while pace.due().await.is_some() {
         let api = Api::any(&urls.borrow())?;
-        let (path, token) = ("/v1/me/feed".to_owned(), Some(token.to_owned()));
+        let (path, token) = ("/v2/posts".to_owned(), Some(token.to_owned()));
         let (key, body) = (number.to_string(), Some(json!({ "body": number.to_string() })));
         api.send(&Call { method: Method::POST, path, token, key, body }).await?;
         number += 1;

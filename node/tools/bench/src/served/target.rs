@@ -151,7 +151,7 @@ impl Target {
 pub(super) async fn register(api: &Api, cluster: &Cluster) -> Result<String, ServedError> {
     let name = world::id().to_string();
     let body = Some(json!({ "handle": format!("b{}", &name[10..]), "password": name }));
-    let (method, path, key) = (Method::POST, "/v1/operator/accounts".to_owned(), name);
+    let (method, path, key) = (Method::POST, "/v2/operator/accounts".to_owned(), name);
     let token = Some(cluster.token.clone());
     let account = api.send(&Call { method, path, token, key, body }).await?;
     let token = account["token"].as_str().map(str::to_owned);

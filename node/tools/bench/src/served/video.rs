@@ -143,7 +143,7 @@ impl Uploader {
 
     /// How far a video is. None before its file is recognised as a video.
     async fn look(&self, video: &str) -> Result<Option<Watched>, ServedError> {
-        let (path, key) = (format!("/v1/videos/{video}"), world::id().to_string());
+        let (path, key) = (format!("/v2/videos/{video}"), world::id().to_string());
         let token = std::fs::read_to_string(&self.token)?;
         let call = Call { method: Method::GET, path, token: Some(token), key, body: None };
         match self.api.send(&call).await {

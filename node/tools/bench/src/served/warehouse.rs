@@ -67,7 +67,7 @@ impl Warehouse {
         let (urls, events) = (spawned.urls(), self.events / BATCH_EVENTS * BATCH_EVENTS);
         let (api, operator) = (Api::any(&urls)?, Operator::new(&urls[0], &cluster.token)?);
         let token = register(&api, &cluster).await?;
-        let me = api.send(&call(Method::GET, "/v1/me", &token)).await?;
+        let me = api.send(&call(Method::GET, "/v2/me", &token)).await?;
         let settings = json!({ "owner": me["user"], "bucket": BUCKET, "capture_keys": ["bench"], "load_seconds": 10 });
         operator.send(Method::PUT, "warehouse", Some(settings)).await?;
         // Nodes know the keys a second later.

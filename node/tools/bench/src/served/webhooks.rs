@@ -105,7 +105,7 @@ impl Webhooks {
             let body = Some(json!({ "body": format!("Post {number} of the benchmark.") }));
             api.send(&Call {
                 method: Method::POST,
-                path: "/v1/posts".to_owned(),
+                path: "/v2/posts".to_owned(),
                 token,
                 key,
                 body,

@@ -34,7 +34,7 @@ pub(in crate::served) struct Stores {
     layout: String,
 }
 
-/// The body of `/v1/operator/store-ports`.
+/// The body of `/v2/operator/store-ports`.
 #[derive(Deserialize)]
 struct Ports {
     ports: Vec<Port>,
@@ -92,8 +92,8 @@ impl Stores {
             "durability": durability,
             "memory_bytes_max": memory_bytes,
         });
-        self.post("/v1/stores".to_owned(), store).await?;
-        let mut key = self.post(format!("/v1/stores/{name}/access-keys"), json!({})).await?;
+        self.post("/v2/stores".to_owned(), store).await?;
+        let mut key = self.post(format!("/v2/stores/{name}/access-keys"), json!({})).await?;
         let secret: String = serde_json::from_value(key["secret"].take())?;
         Ok(Endpoint { addresses: self.addresses.clone(), secret: Some(secret) })
     }

@@ -35,7 +35,7 @@ impl JudgedSet {
         let posts = site.publish(&self.documents).await?;
         site.settle().await?;
         let queries: Vec<_> =
-            self.queries.iter().map(|it| Request::get("/v1/search?limit=10&", &it.0, "")).collect();
+            self.queries.iter().map(|it| Request::get("/v2/search?limit=10&", &it.0, "")).collect();
         let number = |hit: &Value| posts.iter().position(|it| *it == hit["post"]["post"]);
         self.ndcg(&all(&site.urls, IN_FLIGHT, &queries).await?, "/items", number)
     }

@@ -142,7 +142,7 @@ impl Search {
             let requests = queries
                 .iter()
                 .enumerate()
-                .map(|(turn, it)| Request::get("/v1/search?limit=10&", it, &token(turn)));
+                .map(|(turn, it)| Request::get("/v2/search?limit=10&", it, &token(turn)));
             (site.urls.clone(), requests.collect::<Vec<_>>())
         };
         let mut cases = vec![
@@ -203,7 +203,7 @@ impl Search {
     /// Accounts ask for each prefix of popular searches.
     async fn suggestions(&self, site: &Site, texts: &Texts) -> Result<Vec<Figure>, ServedError> {
         let search = |turn: usize| {
-            Request::get("/v1/search?limit=1&", &texts.query(turn / POPULAR.1), site.token(turn))
+            Request::get("/v2/search?limit=1&", &texts.query(turn / POPULAR.1), site.token(turn))
         };
         all(&site.urls, IN_FLIGHT, &(0..POPULAR.0 * POPULAR.1).map(search).collect::<Vec<_>>())
             .await?;
@@ -216,7 +216,7 @@ impl Search {
         });
         let requests: Vec<_> = prefixes
             .enumerate()
-            .map(|(turn, it)| Request::get("/v1/suggestions?", &it, site.token(turn)))
+            .map(|(turn, it)| Request::get("/v2/suggestions?", &it, site.token(turn)))
             .collect();
         // The caches fill in the first pass.
         all(&site.urls, IN_FLIGHT, &requests).await?;

@@ -50,7 +50,7 @@ impl Site {
     }
 
     pub(super) fn post(&self, turn: usize, text: &str) -> Request {
-        let (path, body) = ("/v1/me/feed".to_owned(), json!({ "body": text }).to_string());
+        let (path, body) = ("/v2/posts".to_owned(), json!({ "body": text }).to_string());
         Request { method: Method::POST, path, token: self.token(turn).to_owned(), body }
     }
 
@@ -69,7 +69,7 @@ impl Site {
             let word = format!("w{}", began.elapsed().as_micros());
             self.publish(std::slice::from_ref(&word)).await?;
             let (published, search) =
-                (Instant::now(), [Request::get("/v1/search?matching=all&", &word, "")]);
+                (Instant::now(), [Request::get("/v2/search?matching=all&", &word, "")]);
             while published.elapsed() < time
                 && serde_json::from_slice::<Value>(&all(&self.urls, 1, &search).await?[0])?["total"]
                     == 0

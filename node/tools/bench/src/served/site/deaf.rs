@@ -40,7 +40,7 @@ async fn request_feeds(callers: &Callers, number: usize) -> io::Result<TcpStream
     let host = url.trim_start_matches("http://").trim_end_matches('/');
     let token = &callers.members[0].token;
     let request = format!(
-        "GET /v1/me/feed HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {token}\r\n\r\n"
+        "GET /v2/me/feed HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {token}\r\n\r\n"
     );
     let mut stream = TcpStream::connect(host).await?;
     stream.write_all(request.repeat(PIPELINE_REQUESTS).as_bytes()).await?;

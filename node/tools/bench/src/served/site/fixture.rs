@@ -169,6 +169,6 @@ fn star(followers: u32) -> Graph {
 }
 
 fn post(author: &Account) -> Request {
-    let (path, body) = ("/v1/me/feed".to_owned(), json!({ "body": text() }).to_string());
+    let (path, body) = ("/v2/posts".to_owned(), json!({ "body": text() }).to_string());
     Request { method: Method::POST, path, token: author.token.clone(), body }
 }

@@ -108,9 +108,9 @@ impl Client {
             Work::Chat => self.chat(draw(&members[..members.len().min(ONLINE_MAX)])).await,
             Work::Fanout => self.fan_out(&members[0], &members[1]).await,
             Work::Mixed if world::chance().is_multiple_of(2) => self.chat(member).await,
-            Work::Feed | Work::Mixed => self.call(Method::GET, "/v1/me/feed", token).await,
+            Work::Feed | Work::Mixed => self.call(Method::GET, "/v2/me/feed", token).await,
             Work::Job => {
-                let path = "/v1/operator/queues/jobs.probe/jobs";
+                let path = "/v2/operator/queues/jobs.probe/jobs";
                 self.post(path, &callers.operator_token, r#"{"payload":"{}"}"#.to_owned()).await
             }
             Work::Mset(count) => {
@@ -123,7 +123,7 @@ impl Client {
             Work::Post => self.publish(token, &text()).await,
             Work::Script => self.command(&["EVAL", SCRIPT, "0"]).await,
             Work::Search => {
-                let path = format!("/v1/search?q={}+{}", word(), word());
+                let path = format!("/v2/search?q={}+{}", word(), word());
                 self.call(Method::GET, &path, token).await
             }
             Work::Set => self.command(&["SET", &word(), &text()]).await,
@@ -133,13 +133,13 @@ impl Client {
     }
 
     async fn chat(&mut self, member: &Member) -> Result<(), String> {
-        let path = format!("/v1/conversations/{}/messages", member.conversation);
+        let path = format!("/v2/conversations/{}/messages", member.conversation);
         let body = format!(r#"{{"body":"{}","client_id":"{}"}}"#, text(), world::chance());
         self.post(&path, &member.token, body).await
     }
 
     async fn publish(&mut self, token: &str, text: &str) -> Result<(), String> {
-        self.post("/v1/me/feed", token, format!(r#"{{"body":"{text}"}}"#)).await
+        self.post("/v2/posts", token, format!(r#"{{"body":"{text}"}}"#)).await
     }
 
     /// A post is acknowledged before its fan-out. Without the wait, the backlog would last through later cases.
@@ -149,7 +149,7 @@ impl Client {
         loop {
             sleep(POLL_INTERVAL).await;
             let page =
-                self.http.exchange(Method::GET, "/v1/me/feed", &follower.token, String::new());
+                self.http.exchange(Method::GET, "/v2/me/feed", &follower.token, String::new());
             if String::from_utf8_lossy(&successful(page.await?)?).contains(&text) {
                 return Ok(());
             }
@@ -184,7 +184,7 @@ impl Client {
         }
         self.content = content.into();
         let reply = successful(self.http.upload(token, self.content.clone()).await?)?;
-        let path = format!("/v1/me/files/{}", fields(&reply).file.ok_or("no_file_id")?);
+        let path = format!("/v2/me/files/{}", fields(&reply).file.ok_or("no_file_id")?);
         self.call(Method::DELETE, &path, token).await
     }
 
