@@ -58,6 +58,13 @@ impl Description {
         self.paths.contains_key(path)
     }
 
+    /// Moves the operations at a path to another one.
+    pub(crate) fn move_path(&mut self, from: &str, to: &str) {
+        if let Some(operations) = self.paths.remove(from) {
+            self.paths.insert(to.to_owned(), operations);
+        }
+    }
+
     /// Notes a path of the router.
     pub(crate) fn mount(&mut self, path: &str) {
         self.mounted.insert(path.to_owned());

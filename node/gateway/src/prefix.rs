@@ -25,7 +25,7 @@ pub(crate) fn stable(path: &str) -> Cow<'_, str> {
 pub(crate) struct Prefixes {
     /// The paths that are served under `/v1`.
     kept: Vec<String>,
-    /// Those of an application's parts among them, with the prefix `/v2`. Their handlers see the path that they declare.
+    /// Those among them that parts serve under both prefixes, with the prefix `/v2`. Their handlers see the path that they declare.
     of_parts: Vec<String>,
 }
 
@@ -43,6 +43,13 @@ impl Prefixes {
         of_parts.retain(|it| !description.has(it));
         let kept = description.mounted.iter().filter(|it| it.starts_with("/v1/")).cloned();
         Self { kept: kept.collect(), of_parts }
+    }
+
+    /// Documents under `/v2` the routes of parts that are served under both prefixes.
+    pub(crate) fn describe(&self, description: &mut Description) {
+        for path in &self.of_parts {
+            description.move_path(&stable(path), path);
+        }
     }
 
     /// The path at which a path is served, if that has the other prefix.

@@ -163,6 +163,7 @@ impl Gateway {
         let prefixes = Prefixes::new(&mut node.description);
         gateway.set_routes(&routes_of(&mut node.description, &endpoints), &prefixes)?;
         node.declarations.complete(&gateway.endpoints, &mut node.description);
+        prefixes.describe(&mut node.description);
         gateway.declarations.get_or_init(|| node.declarations);
         let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
             node;
