@@ -440,26 +440,18 @@ fn posts_are_found_under_their_author() {
 }
 
 #[test]
-fn an_acknowledged_post_is_found_however_far_messages_lag() {
-    for is_stuck in [false, true] {
-        let world = &mut world(0, 1..3);
-        let (author, other) = (Caller::Account(Id(1)), Caller::Account(Id(2)));
-        (world.is_stuck, world.messages_per_pause) = (is_stuck, 100);
-        // A second command is sent only if the entry of the index is late.
-        world.commands_left = Some(1 + usize::from(is_stuck));
-        let post = world.request(&author, "POST /v2/posts", r#"{"body": "a"}"#).expect("a post");
-        let path = format!("/v2/posts/{}", post["post"].as_str().expect("an id"));
-
-        (world.is_stuck, world.commands_left) = (true, None);
-        for reader in [&author, &other, &Caller::Anyone] {
-            let read = world.request(reader, &format!("GET {path}"), "{}");
-            assert_eq!(read.expect("it is acknowledged")["body"], "a");
-        }
-        world.request(&author, &format!("PATCH {path}"), r#"{"body": "b"}"#).expect("her post");
-        world.request(&author, &format!("DELETE {path}"), "{}").expect("her post");
-        let read = world.request(&other, &format!("GET {path}"), "{}");
-        assert_eq!(read, Err((404, "post_unknown")));
+fn a_post_is_found_with_its_author_however_far_the_index_lags() {
+    let world = &mut world(0, 1..3);
+    let (author, other) = (Caller::Account(Id(1)), Caller::Account(Id(2)));
+    world.is_stuck = true;
+    let post = world.request(&author, "POST /v2/posts", r#"{"body": "a"}"#).expect("a post");
+    let path = format!("/v2/posts/{}", post["post"].as_str().expect("an id"));
+    let by = |number| json!({ "author": user(number) }).to_string();
+    for (reader, input) in [(&author, "{}".to_owned()), (&other, by(1)), (&Caller::Anyone, by(1))] {
+        let read = world.request(reader, &format!("GET {path}"), &input);
+        assert_eq!(read.expect("it is acknowledged")["body"], "a");
     }
+    assert_eq!(world.request(&other, &format!("GET {path}"), &by(2)), Err((404, "post_unknown")));
 }
 
 #[test]

@@ -18,9 +18,6 @@ const BUCKET_COUNT: u64 = 1_021;
 /// Pauses before a missing post is looked up again, in milliseconds: its entry may still be under way.
 const RETRY_PAUSES_MS: [u64; 3] = [10, 40, 160];
 
-/// Pauses before each look for the entry of a new post, in milliseconds. Most entries take one commit.
-const ENTRY_PAUSES_MS: [u64; 4] = [2, 8, 40, 160];
-
 /// Names a bucket of the index.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
@@ -206,24 +203,6 @@ impl Handle<IndexPosts> for Author {
 /// Updates the index.
 pub(super) fn note_author(post: PostId, author: Option<UserId>, cx: &mut Context<'_, Author>) {
     cx.send(&BucketId::of(post), &NoteAuthor { post, author });
-}
-
-/// Returns once the index has a new post, so that everybody finds a post that is acknowledged. Only if the author's
-/// message is late does this cost a record: the entry is then written directly.
-pub(super) fn await_entry(of: PostRef, cx: &mut Operating<'_>) -> Result<(), Stop> {
-    let PostRef { author, post } = of;
-    let bucket = BucketId::of(post);
-    for pause in ENTRY_PAUSES_MS {
-        cx.pause(Duration::from_millis(pause))?;
-        if cx.ask(&bucket, &FindAuthor { post })?.is_ok() {
-            return Ok(());
-        }
-    }
-    // The entry of a post that is deleted by now would never be removed.
-    if !Reader::of(cx).is_gone(of, cx)? {
-        cx.call(&bucket, &NoteAuthor { post, author: Some(author) })??;
-    }
-    Ok(())
 }
 
 /// Finds the author of a post. Callers find their own posts however far the index lags.

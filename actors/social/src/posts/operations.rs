@@ -16,7 +16,7 @@ use crate::posts::api::{
     Reader, UnknownPostError, Visibility, WARNING_CHARS_MAX, mentioned, read_post,
 };
 use crate::posts::card::make_cards;
-use crate::posts::index::{await_entry, locate};
+use crate::posts::index::locate;
 use crate::posts::new_post::NewPost;
 use crate::posts::pages::Wanted;
 use crate::reactions::api::{Engagement, check_root, engagement_of};
@@ -32,6 +32,8 @@ pub struct CreatePost(pub NewPost);
 pub struct GetPost {
     /// Which post.
     pub post: PostId,
+    /// Its author, if that is known. The post is then read without the index, which a node that is down can delay.
+    pub author: Option<UserId>,
 }
 
 /// Changes an own post, and returns it. What is not given stays as it is. Readers see earlier texts and content warnings.
@@ -116,7 +118,6 @@ impl Operation for CreatePost {
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
         let profile = profile(UserId(cx.account()?), cx)?;
         let view = self.0.publish(cx)?;
-        await_entry(PostRef { author: profile.user, post: view.post }, cx)?;
         Ok(PostCard::new(view, profile, Engagement::default()))
     }
 }
@@ -129,7 +130,8 @@ impl Operation for GetPost {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
-        let of = locate(self.post, cx)?;
+        let Self { post, author } = *self;
+        let of = author.map_or_else(|| locate(post, cx), |author| Ok(PostRef { author, post }))?;
         Ok(PostCard::new(read_post(of, cx)?, profile(of.author, cx)?, engagement_of(of.post, cx)?))
     }
 }
