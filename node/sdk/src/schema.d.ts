@@ -4458,7 +4458,6 @@ export interface Schemas {
     /** In the order in which they were first given. */ reactions: Schemas['EmojiCount'][];
     /** Messages in the thread that it begins, deleted ones included. */ replies: number;
     /** The message that it quotes. */ reply_to?: number | null;
-    /** This is the older name of `created_at`. @deprecated */ sent_at: string;
     /** Its place in the conversation. */ seq: number;
     /** Whether its content is shown. */ state: Schemas['MessageState'];
     /** The first message of its thread. */ thread?: number | null;
@@ -4583,7 +4582,6 @@ export interface Schemas {
   };
   /** A notification. What happens in the same group before it is read is one. */ NotificationItem: {
     /** Who has done it, the latest first: at most 3. */ actors: Schemas['NamedUser'][];
-    /** This is the older name of `created_at`. @deprecated */ at: string;
     /** What it is about. */ category: string;
     /** When the latest of it happened. */ created_at: string;
     /** The beginning of a text, at most 200 characters; empty if there is none, or the user may not read it now. */ excerpt: string;

@@ -121,7 +121,7 @@ async fn custom_fields_come_back_wherever_the_message_does() {
     let mut device = ben.device().await;
     let new = json!({ "client_id": "1", "body": "Teapot", "custom": custom() });
     let sent = ann.does(&format!("POST {chat}/messages"), new).await;
-    assert_eq!((&sent["custom"], &sent["created_at"]), (&custom(), &sent["sent_at"]));
+    assert_eq!((&sent["custom"], sent["created_at"].is_string()), (&custom(), true));
     device.gets("/message", sent.clone()).await;
     assert_eq!(ben.get(&chat).await["latest"], sent);
     ben.finds("/v2/search?q=teapot&kind=message", "/items/0/message/custom", custom()).await;

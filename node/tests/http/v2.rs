@@ -87,8 +87,7 @@ async fn the_document_has_one_way_to_do_each_thing() {
     for (path, operations) in fields(&document["paths"]) {
         let name = operations["post"]["operationId"].as_str().unwrap_or_default();
         let is_foreign = name.starts_with("CaptureSegment")
-            || ["/v1/logs", "/v1/metrics", "/v1/projects/{key}/settings", "/v1/traces"]
-                .contains(&path.as_str());
+            || ["/v1/logs", "/v1/metrics", "/v1/traces"].contains(&path.as_str());
         assert_eq!(path.starts_with("/v1/"), is_foreign, "{path}");
         let Some(rest) = path.strip_prefix("/v2/") else { continue };
         for (method, operation) in fields(operations) {

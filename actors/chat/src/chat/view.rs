@@ -51,9 +51,6 @@ pub struct MessageView {
     pub own_reactions: Option<Vec<String>>,
     /// When the conversation took it.
     pub created_at: Time,
-    /// This is the older name of `created_at`.
-    #[schemars(extend("deprecated" = true))]
-    pub sent_at: Time,
     /// When its text was last changed.
     pub edited_at: Option<Time>,
     /// The application's own fields.
@@ -146,7 +143,6 @@ impl Users {
             reactions: message.reactions,
             own_reactions: None,
             created_at: message.created_at,
-            sent_at: message.created_at,
             edited_at: message.edited_at,
             custom: message.custom,
         }

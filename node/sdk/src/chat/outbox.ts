@@ -16,7 +16,6 @@ export function provisional(written: NewMessage & Pick<Message, 'author' | 'thre
     files: written.files ?? [],
     client_id: newKey(),
     created_at: now,
-    sent_at: now,
     seq: 0,
     version: 0,
     state: 'visible',

@@ -37,7 +37,7 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Open, &["/v1/alias", "/v1/group", "/v1/identify", "/v1/page", "/v1/screen"]),
     (Rule::Open, &["/v1/track", "/v1/a", "/v1/b", "/v1/g", "/v1/i", "/v1/p", "/v1/s", "/v1/t"]),
     // The configuration of their clients is the same for all.
-    (Rule::Open, &["/array/{key}/config", "/flags", "/v1/projects/{key}/settings"]),
+    (Rule::Open, &["/array/{key}/config", "/flags", "/v2/projects/{key}/settings"]),
     // Each command of a connection passes the rule of its route or channel.
     (Rule::Open, &["/connection/*", "/emulation"]),
     (Rule::Own, &["/files/tus*"]),
