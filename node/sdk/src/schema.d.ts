@@ -34,6 +34,16 @@ export interface Routes {
     };
     reply: Blob;
   };
+  /** Returns the revisions of a file, as `GET /v2/drive/revisions` does. */ 'GET /files/list_revisions': {
+    query?: {
+      /** The `next` of the page before. */ cursor?: string;
+      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
+    };
+    reply: {
+      /** Where to go on (`cursor`), when there are more. */ next?: string | null;
+      /** The current one first, at most 100. */ revisions: Schemas['FileRevision'][];
+    };
+  };
   /** Begins an upload that can be resumed. The body may have its first bytes. */ 'POST /files/tus': { headers: { 'Tus-Resumable': string; 'Upload-Length'?: string; 'Upload-Defer-Length'?: string; 'Upload-Metadata'?: string; 'Upload-Concat'?: string; 'Upload-Checksum'?: string }; reply: undefined };
   /** Gives an upload up, or deletes the file that it has become. */ 'DELETE /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string }; reply: undefined };
   /** Goes on with an upload. With its last byte it becomes a file. */ 'PATCH /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'Upload-Offset': string; 'Upload-Length'?: string; 'Upload-Checksum'?: string }; reply: undefined };
@@ -44,7 +54,7 @@ export interface Routes {
       /** Where it goes in the drive. */ path?: string;
     };
     body: Blob;
-    reply: Schemas['FileView'] | { [key: string]: unknown };
+    reply: Schemas['FileView'] | Schemas['DriveEntry'];
   };
   /** Configures an analytics client: it sends its events here, and has no flags. */ 'POST /flags': { reply: { [key: string]: unknown } };
   /** Takes events of the posthog clients into the warehouse. */ 'POST /i/v0/e': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
@@ -140,13 +150,13 @@ export interface Routes {
   /** Returns whether a channel is in the public list. For members. */ 'GET /v2/conversations/{conversation}/listing': {
     path: { conversation: string };
     reply: {
-      /** Whether every account finds it in `GET /v1/channels`. */ is_listed: boolean;
+      /** Whether every account finds it in `GET /v2/channels`. */ is_listed: boolean;
     };
   };
   /** Puts a channel into the public list, or takes it out. For admins. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/listing': {
     path: { conversation: string };
     body: {
-      /** Whether every account finds it in `GET /v1/channels`. */ is_listed: boolean;
+      /** Whether every account finds it in `GET /v2/channels`. */ is_listed: boolean;
     };
     reply: undefined;
   };
@@ -300,7 +310,7 @@ export interface Routes {
       /** At most 100. */ files: Schemas['NewFile'][];
     };
     reply: {
-      /** Behind this commit in the changes of the drive. None until the cluster is finalized for release 4. */ changes?: string | null;
+      /** Behind this commit in the changes of the drive. Older stored replies lack it. */ changes?: string | null;
       /** In the order of the request. */ files: Schemas['CommittedFile'][];
     };
   };
@@ -442,11 +452,11 @@ export interface Routes {
       /** The file. */ path: string;
     };
     reply: {
-      /** At most 200. */ items: Schemas['DrivePin'][];
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
+      /** Where to go on (`cursor`), when there are more. */ next?: string | null;
+      /** At most 200. */ pins: Schemas['DrivePin'][];
     };
   };
-  /** Pins the links and members of files to their current revisions, and notifies the owner. Send it before an upload that may be another document. A repeat changes nothing. */ 'POST /v2/drive/pins': {
+  /** Announces that the next content of some files may be another document. The write that brings it pins their links and members to the revision before, and notifies the owner. A repeat changes nothing. */ 'POST /v2/drive/pins': {
     body: {
       /** At most 100. */ entries: string[];
       /** A shared folder, if it is not about one's own drive. */ share?: string | null;
@@ -714,12 +724,12 @@ export interface Routes {
   /** Ends the follow of another user, who is not told and may follow again. A repeat changes nothing. */ 'DELETE /v2/me/followers/{user}': { path: { user: string }; reply: undefined };
   /** Returns whom the caller follows, in the order of their ids. */ 'GET /v2/me/following': {
     query?: {
-      /** Begins behind this user, with the first one when not given. */ cursor?: string;
+      /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
     reply: {
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['FollowedPerson'][];
-      /** Where to go on (`after`), when there are more. */ next: string | null;
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Ceases to follow a user: their posts leave the feed. Takes back a request to follow them. A repeat changes nothing. */ 'DELETE /v2/me/following/{user}': { path: { user: string }; reply: undefined };
@@ -1355,7 +1365,7 @@ export interface Routes {
       key: string;
     };
   };
-  /** Describes all routes of version 2. */ 'GET /v2/openapi.json': { reply: { [key: string]: unknown } };
+  /** Describes all routes. */ 'GET /v2/openapi.json': { reply: { [key: string]: unknown } };
   /** Registers a user and logs them in. */ 'POST /v2/operator/accounts': {
     body: {
       /** The handle it is to have: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters become small. */ handle: Schemas['HandleName'];
@@ -1837,7 +1847,7 @@ export interface Routes {
       /** Networks whose requests are not counted, such as `10.0.0.0/8`. At most 32. */ exempt?: Schemas['Network'][];
       /** How many units are allowed in a window, or at the same time. */ limit: number;
       /** Whether the rule holds: `enforce` when not given. */ mode?: Schemas['Mode'];
-      /** Which routes are counted, such as `POST /v1/me/feed` or `/v1/me/*`: all when not given. At most 32. */ routes?: Schemas['RoutePattern'][];
+      /** Which routes are counted, such as `POST /v2/me/feed` or `/v2/me/*`: all when not given. At most 32. */ routes?: Schemas['RoutePattern'][];
       /** Length of the window: one minute when not given. */ window_seconds?: number;
     };
     reply: undefined;
@@ -2243,7 +2253,7 @@ export interface Routes {
     };
     reply: {
       /** Oldest first, at most 100. */ items: Schemas['DeadLetterView'][];
-      /** Where to go on (`after`), when there may be more. */ next: string | null;
+      /** Where to go on (`cursor`), when there may be more. */ next: string | null;
     };
   };
   /** Throws a dead letter away. */ 'DELETE /v2/operator/shards/{shard}/dead-letters/{id}': { path: { shard: string; id: string }; reply: undefined };
@@ -2256,7 +2266,7 @@ export interface Routes {
     };
     reply: {
       /** At most 100. */ items: Schemas['PendingView'][];
-      /** Where to go on (`after`), when there are more. */ next: string | null;
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Deletes a timer of an entity, or refuses a waiting message. The message becomes a dead letter, unless its sender has asked to be told. */ 'DELETE /v2/operator/shards/{shard}/entities/{kind}/{key}/pending/{id}': { path: { shard: string; kind: string; key: string; id: string }; reply: undefined };
@@ -2269,7 +2279,7 @@ export interface Routes {
     reply: {
       /** In order, at most 100. If the first one does not follow the offset asked for, those between are no longer kept, or a restore has undone them: the consumer has to rebuild. */ items: Schemas['EventView'][];
       /** Offset of the last event that was ever published. */ last: Schemas['Offset'];
-      /** Where to go on (`after`), when there are more. */ next: Schemas['Offset'] | null;
+      /** Where to go on (`cursor`), when there are more. */ next: Schemas['Offset'] | null;
     };
   };
   /** Leaves a shard to the ranking of the nodes again. */ 'DELETE /v2/operator/shards/{shard}/placement': { path: { shard: string }; reply: Schemas['ShardPlacement'] };
@@ -2637,7 +2647,13 @@ export interface Routes {
     reply: Schemas['PostCard'];
   };
   /** Deletes a post: it is gone from every feed. */ 'DELETE /v2/posts/{post}': { path: { post: string }; reply: undefined };
-  /** Reads a post or a comment by its id. */ 'GET /v2/posts/{post}': { path: { post: string }; reply: Schemas['PostCard'] };
+  /** Reads a post or a comment by its id. */ 'GET /v2/posts/{post}': {
+    path: { post: string };
+    query?: {
+      /** Its author, if that is known. The post is then read without the index, which a node that is down can delay. */ author?: string;
+    };
+    reply: Schemas['PostCard'];
+  };
   /** Changes an own post, and returns it. What is not given stays as it is. Readers see earlier texts and content warnings. */ 'PATCH /v2/posts/{post}': {
     path: { post: string };
     headers?: { 'If-Match'?: string };
@@ -3316,7 +3332,7 @@ export interface Schemas {
   /** API keys that may pass. */ ApiKeyRule: {
     /** Scopes that the key needs, all of them; at most 50. */ scopes: string[];
   };
-  /** A picture or a video of a post: what is needed to show it before it is loaded. The address of a picture is `/media/AUTHOR/FILE/SIZE`; `/v1/videos/FILE` has that of a video. */ AttachedPicture: {
+  /** A picture or a video of a post: what is needed to show it before it is loaded. The address of a picture is `/media/AUTHOR/FILE/SIZE`; `/v2/videos/FILE` has that of a video. */ AttachedPicture: {
     /** Blurred preview until it is loaded (<https://blurha.sh>), at most 30 bytes. */ blurhash: string;
     /** The text for those who cannot see it, as it was when the post was published: at most 1,500 characters. */ description?: string | null;
     /** How long it is, in milliseconds, if it is a video. Pictures have none. */ duration_ms?: number | null;
@@ -3508,7 +3524,7 @@ export interface Schemas {
     /** The member's counts after it, on `chat:USER`. */ counts?: Schemas['UnreadCounts'] | null;
     /** The message that it concerns, as it was then or later. None for a user who may no longer read it. */ message?: Schemas['MessageView'] | null;
   };
-  /** A file of a message. Its address is `/media/AUTHOR/FILE/SIZE`; `/v1/videos/FILE` has that of a video. */ ChatFile: {
+  /** A file of a message. Its address is `/media/AUTHOR/FILE/SIZE`; `/v2/videos/FILE` has that of a video. */ ChatFile: {
     /** Its size. */ bytes: number;
     /** The text for those who cannot see it, at most 1,500 characters. */ description?: string | null;
     /** Which file of the author. */ file: string;
@@ -3767,7 +3783,7 @@ export interface Schemas {
   /** Some changes. */ DriveChanges: {
     /** Whether more have happened already. */ has_more: boolean;
     /** At most as many as wanted. */ items: Schemas['DriveChange'][];
-    /** Behind the last change of the drive: the moment that the entries show. None until the cluster is finalized for release 4. */ latest?: string | null;
+    /** Behind the last change of the drive: the moment that the entries show. */ latest?: string | null;
     /** Where to go on (`cursor`), now or later. */ next: string;
   };
   /** A name in a folder has changed. */ DriveChannelItem: {
@@ -3912,7 +3928,7 @@ export interface Schemas {
     kind: 'conversation';
     /** Its name, at most 100 characters; a direct conversation has none. */ name?: string | null;
   };
-  /** A file or folder of the drive. The bytes of a file are at `/v1/drive/content?path=PATH`. */ ExportItemDriveEntry: {
+  /** A file or folder of the drive. The bytes of a file are at `/v2/drive/content?path=PATH`. */ ExportItemDriveEntry: {
     /** When it was created. */ created_at: string;
     /** Which one. */ entry: string;
     /** The current revision of a file; none for a folder. */ file?: Schemas['Revision'] | null;
@@ -3928,7 +3944,7 @@ export interface Schemas {
     /** When it was uploaded. */ created_at: string;
     /** The text for those who cannot see it, at most 1,500 characters. */ description?: string | null;
     /** Which one. */ file: string;
-    /** Whether it is a video: `/v1/videos/{file}` says how far that is. */ is_video: boolean;
+    /** Whether it is a video: `/v2/videos/{file}` says how far that is. */ is_video: boolean;
     kind: 'file';
     /** What it is called, at most 255 characters. */ name: string;
     /** Whose file it is. */ owner: string;
@@ -4088,6 +4104,14 @@ export interface Schemas {
     /** The file. */ file: string;
     /** Who uploaded it. */ owner: string;
   };
+  /** What a file held from some time on. */ FileRevision: {
+    /** Who stored it. */ author: string;
+    /** Its content. */ content: string;
+    /** When the content was changed, as its client says. */ modified_at: string;
+    /** Which one. */ revision: string;
+    /** How long it is, in bytes. */ size: number;
+    /** When it was stored. */ stored_at: string;
+  };
   /** How far a file is. */ FileState: 'waiting' | 'ready' | 'infected' | 'too_large_to_scan' | 'unreadable';
   /** A file as its owner sees it. */ FileView: {
     /** Its size as it was uploaded. */ bytes: number;
@@ -4095,7 +4119,7 @@ export interface Schemas {
     /** When it was uploaded. */ created_at: string;
     /** The text for those who cannot see it, at most 1,500 characters. */ description?: string | null;
     /** Which one. */ file: string;
-    /** Whether it is a video: `/v1/videos/{file}` says how far that is. */ is_video: boolean;
+    /** Whether it is a video: `/v2/videos/{file}` says how far that is. */ is_video: boolean;
     /** What it is called, at most 255 characters. */ name: string;
     /** Whose file it is. */ owner: string;
     /** What it shows, if it is a picture. */ picture?: Schemas['Picture'] | null;
@@ -4356,6 +4380,10 @@ export interface Schemas {
     /** Names it. */ identity: string;
     /** The mail address or user name there, at most 100 characters. */ label: string;
     /** The name of its provider in the settings, at most 63 characters. */ provider: string;
+  };
+  /** Asks for the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a file has at most 100. A member gets none that was replaced before the file was shared with them. */ ListDriveRevisions: {
+    /** The file. */ path: string;
+    /** A shared folder or file, if it is not about one's own drive. */ share?: string | null;
   };
   /** A member of a list with what is needed to show them. */ ListMember: {
     /** The file with their picture. */ avatar?: string | null;
@@ -4971,7 +4999,7 @@ export interface Schemas {
   };
   /** Which users of a conversation. */ Roster: 'members' | 'invited' | 'banned';
   /** The cost of a request to a route. */ RouteCost: {
-    /** The route, such as `POST /v1/me/links`. */ route: Schemas['RoutePattern'];
+    /** The route, such as `POST /v2/me/links`. */ route: Schemas['RoutePattern'];
     /** Units of each request. */ units: number;
   };
   /** Sums since the start of the node. */ RouteLine: {
@@ -5083,7 +5111,7 @@ export interface Schemas {
     /** How many units are allowed in a window, or at the same time. */ limit: number;
     /** Whether the rule holds: `enforce` when not given. */ mode: Schemas['Mode'];
     /** 1 to 63 characters of a-z, 0-9, `_` and `-`. Clients see it in the headers of responses. */ name: Schemas['LimitName'];
-    /** Which routes are counted, such as `POST /v1/me/feed` or `/v1/me/*`: all when not given. At most 32. */ routes: Schemas['RoutePattern'][];
+    /** Which routes are counted, such as `POST /v2/me/feed` or `/v2/me/*`: all when not given. At most 32. */ routes: Schemas['RoutePattern'][];
     /** Length of the window: one minute when not given. */ window_seconds: number;
   };
   /** Pauses or resumes the cluster. */ SetPause: {
