@@ -13,8 +13,8 @@ use social::notifications::api::{
 };
 
 use crate::chat::api::{
-    ChatMessage, ChatRole, ConversationId, MessageMissed, NOTIFY_AFTER, Remind, RemindMentioned,
-    Seq, UserInvited,
+    ChatMessage, ChatRole, ConversationId, ConversationKind, MessageMissed, NOTIFY_AFTER, Remind,
+    RemindMentioned, Seq, UserInvited,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::suspension::is_suspended;
@@ -82,7 +82,7 @@ impl Conversation {
         author: UserId,
         cx: &mut Cx<'_>,
     ) -> usize {
-        if self.members as usize <= ACTORS_MAX {
+        if self.kind == ConversationKind::Direct || self.last.0 <= ACTORS_MAX as u64 {
             return 0;
         }
         let users = cx.get::<Notified>(&message.seq).map_or_default(|it| it.0);

@@ -176,7 +176,8 @@ impl Handle<Withdraw> for Inbox {
         let alone = NotificationId::of(&withdraw.category, &withdraw.key);
         let amended = if found.is_some() { group } else { alone };
         let line = found.and_then(|(place, item)| {
-            let has_left = withdraw.actor.is_some_and(|it| is_uncounted(it, &item, cx));
+            let has_left =
+                withdraw.actor.is_some_and(|it| !item.names(it) && is_uncounted(it, &item, cx));
             let left =
                 if has_left { Some(item.clone()) } else { item.clone().without(&withdraw, number) };
             self.leave(place, &item, left, cx)
