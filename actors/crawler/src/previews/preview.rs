@@ -93,8 +93,8 @@ impl Preview {
         let StorePreview { title, description, picture } = fetched;
         let picture = picture.map(|it| {
             cx.put::<Pictures>(&(), &it);
-            // The operations fill in its address.
-            String::new()
+            // Nodes of the previous release pass this address on. The operations replace it.
+            format!("/v2/previews/{}/picture", cx.key())
         });
         let until = cx.now() + if state == PreviewState::Ready { READY_TTL } else { EMPTY_TTL };
         self.0 = Some((LinkPreview { state, title, description, picture }, until));
