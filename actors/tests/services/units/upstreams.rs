@@ -29,6 +29,16 @@ mod old_layouts {
         check_first_layout::<SetUpstream>("SetUpstream");
         check_first_layout::<StoredUpstream>("StoredUpstream");
     }
+
+    #[test]
+    fn a_route_has_grown_by_the_bytes_that_the_limit_does_not_count() {
+        let golden = include_str!("../../../upstreams/src/upstreams/golden/wire.hex");
+        let line = golden.lines().find_map(|it| it.strip_prefix("SetUpstream v1 "));
+        let (hex, json) = line.and_then(|it| it.split_once(' ')).unwrap();
+        let upstream: SetUpstream = serde_json::from_str(json).unwrap();
+        let bytes = upstream.encoded(entity::Release::NEWEST).len();
+        assert_eq!(bytes, hex.len() / 2 + 32 * upstream.routes.len());
+    }
 }
 
 mod validation {

@@ -12,8 +12,8 @@ use crate::upstreams::api::{
 /// Longest path, and longest value of a header, in bytes.
 const TEXT_BYTES_MAX: usize = 1_024;
 
-/// Bytes of each route, and of each rule for JWTs, that older upstreams lack. They do not count, so that those still fit.
-const UNCOUNTED_BYTES: usize = 16;
+/// Bytes of each route that older upstreams lack. They do not count, so that those still fit.
+const UNCOUNTED_BYTES: usize = 32;
 
 /// Longest path of a Unix socket, in bytes. Source: `sun_path` in unix(7).
 const SOCKET_PATH_BYTES_MAX: usize = 107;
@@ -37,9 +37,7 @@ impl SetUpstream {
     ///
     /// [`UpstreamError::Size`], [`UpstreamError::Invalid`]
     pub fn check(&self) -> Result<(), UpstreamError> {
-        let uncounted =
-            self.routes.iter().map(|it| 1 + usize::from(it.jwt.is_some())).sum::<usize>()
-                * UNCOUNTED_BYTES;
+        let uncounted = self.routes.len() * UNCOUNTED_BYTES;
         if self.encoded(Release::NEWEST).len() - uncounted > UPSTREAM_BYTES_MAX {
             return Err(UpstreamError::Size);
         }
