@@ -19,7 +19,7 @@ async fn http2_is_spoken_without_tls() {
     let (url, bearer) = (rig.url(), format!("Authorization: Bearer {token}"));
     let post = json!({ "body": "hello" }).to_string();
     let answer =
-        curl(&[HTTP2, "--header", &bearer, "--json", &post, &format!("{url}/v2/me/feed")]).await;
+        curl(&[HTTP2, "--header", &bearer, "--json", &post, &format!("{url}/v2/posts")]).await;
     assert!(answer.starts_with("HTTP/2 201") && answer.contains("x-request-id"), "{answer}");
 
     // Longer than the windows of a stream and of its connection.

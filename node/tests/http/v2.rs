@@ -225,4 +225,8 @@ async fn deleted_routes_are_refused() {
             assert_eq!(rig.send(ask(&line).token(&ann.token)).await.code(), code, "{line}");
         }
     }
+    let rule = json!({ "limit": 1, "window_seconds": 1, "routes": ["POST /v1/me/feed"] });
+    let set = ask("PUT /v2/operator/limits/a").token(&rig.operator).json(rule.to_string());
+    let refusal = rig.send(set).await;
+    assert!(refusal.status == 422 && refusal.text().contains("POST /v2/posts"), "{refusal:?}");
 }

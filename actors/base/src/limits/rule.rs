@@ -46,7 +46,7 @@ pub struct SetLimit {
     /// most [`LIST_ITEMS_MAX`].
     #[serde(default)]
     pub by: Vec<Part>,
-    /// Which routes are counted, such as `POST /v2/me/feed` or `/v2/me/*`: all when not given. At most
+    /// Which routes are counted, such as `POST /v2/posts` or `/v2/me/*`: all when not given. At most
     /// [`LIST_ITEMS_MAX`].
     #[serde(default)]
     pub routes: Vec<RoutePattern>,

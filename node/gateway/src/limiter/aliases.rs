@@ -73,15 +73,45 @@ pub(super) fn widen(rule: &SetLimit, aliases: &[Alias]) -> SetLimit {
         if rule.routes.iter().any(|it| fits(it, name))
             && !wide.routes.iter().any(|it| fits(it, route))
         {
-            wide.routes.push(pattern.clone());
-        }
-        if let Some(cost) = rule.costs.iter().find(|it| fits(&it.route, name)) {
-            wide.costs.push(RouteCost { route: pattern, units: cost.units });
+            wide.routes.push(pattern);
         }
     }
+    // The first cost that fits holds, so each keeps its place.
+    let with_aliases = |cost: &RouteCost| {
+        let named = aliases.iter().filter(|it| fits(&cost.route, &it.name));
+        let routes = named.filter_map(|it| it.route.parse().ok()).chain([cost.route.clone()]);
+        routes.map(|route| RouteCost { route, units: cost.units }).collect::<Vec<_>>()
+    };
+    wide.costs = rule.costs.iter().flat_map(with_aliases).collect();
     wide
 }
 
 pub(super) fn fits(pattern: &RoutePattern, route: &str) -> bool {
     route.split_once(' ').is_some_and(|(method, path)| pattern.fits(method, path))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+    use crate::openapi::Description;
+
+    #[test]
+    fn a_stored_rule_counts_the_successor_of_its_route_at_the_same_cost() {
+        let routes = ["POST /v2/posts", "GET /v2/search", "GET /v2/me"].map(str::to_owned);
+        let prefixes = Prefixes::new(&mut Description::new());
+        let aliases = [names(&routes, &prefixes), former_names(&routes, &prefixes)].concat();
+        let rule = from_value(json!({
+            "name": "old", "limit": 100, "window_seconds": 60, "by": ["account"],
+            "routes": ["POST /v1/me/feed", "GET /v1/search"],
+            "costs": [{ "route": "GET /v1/search", "units": 10 }, { "route": "/*", "units": 2 }],
+        }));
+        let wide = widen(&rule.expect("a rule"), &aliases);
+        let cost = |route: &String| {
+            let is_counted = wide.routes.iter().any(|it| fits(it, route));
+            wide.costs.iter().find(|it| is_counted && fits(&it.route, route)).map(|it| it.units)
+        };
+        assert_eq!(routes.each_ref().map(cost), [Some(2), Some(10), None]);
+    }
 }

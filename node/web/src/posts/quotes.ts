@@ -11,15 +11,15 @@ export type Quoted = Post | 'gone';
 const known = new Known<Quoted>();
 export const forgetQuotes = known.forget;
 
-export function quotedPost({ post }: Ref): Signal<Quoted | null> {
+export function quotedPost({ author, post }: Ref): Signal<Quoted | null> {
   const found = known.of(post);
-  if (!found.value) void read(found, post);
+  if (!found.value) void read(found, author, post);
   return found;
 }
 
-async function read(found: Signal<Quoted | null>, post: string) {
+async function read(found: Signal<Quoted | null>, author: string, post: string) {
   try {
-    found.value = await call('get', '/v2/posts/{post}', { path: { post } });
+    found.value = await call('get', '/v2/posts/{post}', { path: { post }, query: { author } });
   } catch (error) {
     if (error instanceof Refusal && error.status < 500) found.value = 'gone';
   }

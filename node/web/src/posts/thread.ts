@@ -35,10 +35,12 @@ const ifThere = <Found>(found: Promise<Found>) =>
 
 /** Reads a post and those above it. One that is deleted keeps its place as long as there are comments on it. */
 export async function readThread(linked: string, post: string) {
-  const found: Post | null = await ifThere(call('get', '/v2/posts/{post}', { path: { post } }));
-  const { user, handle } = found
-    ? { user: found.author, handle: found.handle }
+  const read = (query: { author?: string }) => ifThere(call('get', '/v2/posts/{post}', { path: { post }, query }));
+  const indexed: Post | null = await read({});
+  const { user, handle } = indexed
+    ? { user: indexed.author, handle: indexed.handle }
     : await call('get', '/v2/handles/{handle}', { path: { handle: linked } });
+  const found: Post | null = indexed ?? (await read({ author: user }));
   const above = await ifThere(call('get', '/v2/users/{user}/posts/{post}/ancestors', { path: { user, post } }));
   return {
     author: user,
