@@ -338,8 +338,8 @@ fn a_pin_outlasts_its_revision_and_ends_with_a_confirmation_of_the_current_one()
     assert_eq!(revisions(world, keys[1], ["/n", "/"]), [4]);
 
     let pins = request(world, "GET pins", &json!({ "path": "/n" })).unwrap();
-    assert_eq!(pins["pins"].as_array().unwrap().len(), 1);
-    assert_eq!(pins["pins"][0]["share"], json!(keys[0]));
+    assert_eq!(pins["items"].as_array().unwrap().len(), 1);
+    assert_eq!(pins["items"][0]["share"], json!(keys[0]));
     request(world, &format!("DELETE links/{}", keys[0]), &json!({})).unwrap();
     world.pass(Duration::from_hours(3 * 24));
     assert_eq!(request(world, "GET blocks", &blocks), Err((409, "drive_blocks_missing")));

@@ -3,12 +3,16 @@
 use base::accounts::api::UserId;
 use entity::{Operating, Operation, ProblemClass, Stop, Time, data};
 
-use crate::drive::api::{BlockHash, ListDriveRevisions, Revision, RevisionId};
+use crate::drive::api::{BlockHash, DrivePath, ListDriveRevisions, Revision, RevisionId, ShareKey};
 
 /// Asks for the revisions of a file, as `GET /v2/drive/revisions` does.
 #[data]
-#[serde(transparent)]
-pub(super) struct ListFileRevisions(ListDriveRevisions);
+pub(super) struct ListFileRevisions {
+    /// A shared folder or file, if it is not about one's own drive.
+    share: Option<ShareKey>,
+    /// The file.
+    path: DrivePath,
+}
 
 /// The revisions of a file.
 #[data]
@@ -42,7 +46,8 @@ impl Operation for ListFileRevisions {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<FileRevisions, Stop> {
-        let revisions = self.0.run(cx)?.items.into_iter().map(|it| {
+        let list = ListDriveRevisions { share: self.share, path: self.path.clone() };
+        let revisions = list.run(cx)?.items.into_iter().map(|it| {
             let Revision { revision, content, size, modified_at, created_at, author } = it;
             FileRevision { revision, content, size, modified_at, stored_at: created_at, author }
         });

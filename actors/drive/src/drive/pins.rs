@@ -69,7 +69,7 @@ pub struct ListDrivePins {
 #[data]
 pub struct DrivePins {
     /// At most 200.
-    pub pins: Vec<DrivePin>,
+    pub items: Vec<DrivePin>,
 }
 
 /// A link or member that gets no later revisions of a file.
@@ -108,7 +108,7 @@ impl Operation for ListDrivePins {
         let own = DriveId(UserId(cx.account()?));
         // A leader of release 4 has none.
         let found = cx.if_supported(|cx| Ok(cx.ask(&own, self)??))?;
-        Ok(found.unwrap_or(DrivePins { pins: Vec::new() }))
+        Ok(found.unwrap_or(DrivePins { items: Vec::new() }))
     }
 }
 
@@ -159,7 +159,9 @@ impl Answer<ListDrivePins> for Drive {
             let share = links.get(&pin).copied();
             DrivePin { pin, share, user: share.is_none().then_some(UserId(pin)), file }
         };
-        Ok(DrivePins { pins: rows_of::<Pins>(entry, PINS_MAX, cx).into_iter().map(show).collect() })
+        Ok(DrivePins {
+            items: rows_of::<Pins>(entry, PINS_MAX, cx).into_iter().map(show).collect(),
+        })
     }
 }
 
