@@ -103,7 +103,9 @@ fn evidence_outlasts_edit_deletion_and_suspension_in_any_order() {
                 }
                 "edit" => {
                     let line = format!("PATCH {}", site.address);
-                    if site.send(ANN, &line, &json!({ "body": "Kind." })).is_ok() {
+                    // A suspension that comes after the token's check lets the edit pass, and hides its result.
+                    let edited = site.send(ANN, &line, &json!({ "body": "Kind." }));
+                    if matches!(edited, Ok(_) | Err((409, "partly_done"))) {
                         text = Some("Kind.");
                     }
                 }

@@ -185,8 +185,8 @@ async fn only_operators_create_accounts_where_registration_is_closed() {
 
 #[tokio::test]
 async fn the_document_has_the_release_and_the_names_of_the_application() {
-    // A part has the first name too, and a service the second.
-    let names = [("Alive", "/a/{name}"), ("Finalize", "/b/{name}")];
+    // Built-in routes have these names too. The document has other ones for the first two.
+    let names = [("Alive", "/a/{name}"), ("Finalize", "/b/{name}"), ("StartBackup", "/c/{name}")];
     let mut service = Service::new("other");
     for (name, path) in names {
         let mut route = route();
@@ -200,9 +200,11 @@ async fn the_document_has_the_release_and_the_names_of_the_application() {
     for (name, path) in names {
         assert_eq!(paths[path]["post"]["operationId"], name);
     }
-    assert_eq!(paths["/livez"]["get"]["operationId"], "Alive_get_livez");
+    assert_eq!(paths["/livez"]["get"]["operationId"], "CheckLiveness");
     let finalize = &paths["/v2/operator/release"]["put"];
-    assert_eq!(finalize["operationId"], "Finalize_put_v1_operator_release");
+    assert_eq!(finalize["operationId"], "FinalizeRelease");
+    let backup = &paths["/v2/operator/backups"]["post"];
+    assert_eq!(backup["operationId"], "StartBackup_post_v1_operator_backups");
 }
 
 #[test]

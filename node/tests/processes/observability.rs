@@ -52,7 +52,7 @@ async fn wait_for_readiness(client: &Client, url: &str, is_ready: bool) -> Strin
 
 #[test]
 fn a_request_can_be_followed_and_a_lonely_node_says_so() {
-    let log = "info,server::gateway=debug,runtime::asker=debug,openraft=error";
+    let log = "info,gateway=debug,runtime::asker=debug,openraft=error";
     let settings = [("LOG", log), ("LOG_FORMAT", "json")];
     let cluster = Cluster::with("observed", 3, &settings);
     cluster.settle();

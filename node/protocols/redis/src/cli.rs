@@ -374,7 +374,8 @@ mod tests {
 
     #[test]
     fn a_store_without_a_leader_has_no_figures() {
-        let store = json!([{ "store": "jobs", "layout": "single", "durability": "durable" }]);
+        let store =
+            json!([{ "store": "jobs", "id": "", "layout": "single", "durability": "durable" }]);
         let text = store_table(&read::<Vec<_>>(&store).unwrap());
         let row: Vec<_> = text.lines().nth(1).unwrap().split_whitespace().collect();
         assert_eq!(row, ["jobs", "single", "durable", "?", "?", "-", "?", "-", "?", "-"]);

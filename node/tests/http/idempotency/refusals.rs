@@ -179,7 +179,7 @@ async fn a_reply_of_release_4_to_another_command_is_not_decoded() {
     let site = Site::start().await;
     let jar: Id = site.ann.id.parse().unwrap();
     let body = json!({ "jar": jar }).to_string();
-    count_under(&site.rig, &site.ann, "one", ["POST", PATH, "", &body]).await;
+    count_under(&site.rig, &site.ann, "one", ["POST", "/v1/test/jar", "", &body]).await;
     assert_eq!(site.save(jar, Mode::Open, "one").await.code(), "request_expired");
     assert_eq!(site.coins(jar).await, 0);
 }

@@ -202,7 +202,7 @@ async fn an_interrupted_concatenation_is_completed_unless_a_part_is_missing() {
         let from = one.rsplit('/').next().unwrap().parse().unwrap();
         calls::call(client, &owner, &JoinUpload { upload, from }).await.unwrap().unwrap();
 
-        let joined = format!("/items/tus/{upload}");
+        let joined = format!("/files/tus/{upload}");
         if is_missing {
             assert_eq!(tus.send(&format!("DELETE {two}"), &[], "").await.status, 204);
             assert_eq!(
