@@ -452,8 +452,8 @@ export interface Routes {
       /** The file. */ path: string;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next?: string | null;
-      /** At most 200. */ pins: Schemas['DrivePin'][];
+      /** At most 200. */ items: Schemas['DrivePin'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Announces that the next content of some files may be another document. The write that brings it pins their links and members to the revision before, and notifies the owner. A repeat changes nothing. */ 'POST /v2/drive/pins': {
@@ -4610,6 +4610,7 @@ export interface Schemas {
   };
   /** A notification. What happens in the same group before it is read is one. */ NotificationItem: {
     /** Who has done it, the latest first: at most 3. */ actors: Schemas['NamedUser'][];
+    /** This is the older name of `created_at`. @deprecated */ at: string;
     /** What it is about. */ category: string;
     /** When the latest of it happened. */ created_at: string;
     /** The beginning of a text, at most 200 characters; empty if there is none, or the user may not read it now. */ excerpt: string;

@@ -57,6 +57,9 @@ pub struct NotificationItem {
     pub link: String,
     /// When the latest of it happened.
     pub created_at: Time,
+    /// This is the older name of `created_at`.
+    #[schemars(extend("deprecated" = true))]
+    pub at: Time,
     /// Whether the user has seen it in the list.
     pub is_seen: bool,
     /// Whether the user has read it.
@@ -135,6 +138,7 @@ fn item(listed: ListedLine, people: &People) -> NotificationItem {
         subject: line.subject,
         excerpt: line.excerpt,
         created_at: line.at,
+        at: line.at,
         is_seen,
         is_read,
     }
