@@ -35,9 +35,11 @@ export interface Routes {
     reply: Blob;
   };
   /** Returns the revisions of a file, as `GET /v2/drive/revisions` does. */ 'GET /files/list_revisions': {
-    query?: {
+    query: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
+      /** The file. */ path: string;
+      /** A shared folder or file, if it is not about one's own drive. */ share?: string;
     };
     reply: {
       /** Where to go on (`cursor`), when there are more. */ next?: string | null;
@@ -1847,7 +1849,7 @@ export interface Routes {
       /** Networks whose requests are not counted, such as `10.0.0.0/8`. At most 32. */ exempt?: Schemas['Network'][];
       /** How many units are allowed in a window, or at the same time. */ limit: number;
       /** Whether the rule holds: `enforce` when not given. */ mode?: Schemas['Mode'];
-      /** Which routes are counted, such as `POST /v2/me/feed` or `/v2/me/*`: all when not given. At most 32. */ routes?: Schemas['RoutePattern'][];
+      /** Which routes are counted, such as `POST /v2/posts` or `/v2/me/*`: all when not given. At most 32. */ routes?: Schemas['RoutePattern'][];
       /** Length of the window: one minute when not given. */ window_seconds?: number;
     };
     reply: undefined;
@@ -4381,10 +4383,6 @@ export interface Schemas {
     /** The mail address or user name there, at most 100 characters. */ label: string;
     /** The name of its provider in the settings, at most 63 characters. */ provider: string;
   };
-  /** Asks for the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a file has at most 100. A member gets none that was replaced before the file was shared with them. */ ListDriveRevisions: {
-    /** The file. */ path: string;
-    /** A shared folder or file, if it is not about one's own drive. */ share?: string | null;
-  };
   /** A member of a list with what is needed to show them. */ ListMember: {
     /** The file with their picture. */ avatar?: string | null;
     /** When their account became active. */ created_at: string;
@@ -5112,7 +5110,7 @@ export interface Schemas {
     /** How many units are allowed in a window, or at the same time. */ limit: number;
     /** Whether the rule holds: `enforce` when not given. */ mode: Schemas['Mode'];
     /** 1 to 63 characters of a-z, 0-9, `_` and `-`. Clients see it in the headers of responses. */ name: Schemas['LimitName'];
-    /** Which routes are counted, such as `POST /v2/me/feed` or `/v2/me/*`: all when not given. At most 32. */ routes: Schemas['RoutePattern'][];
+    /** Which routes are counted, such as `POST /v2/posts` or `/v2/me/*`: all when not given. At most 32. */ routes: Schemas['RoutePattern'][];
     /** Length of the window: one minute when not given. */ window_seconds: number;
   };
   /** Pauses or resumes the cluster. */ SetPause: {
