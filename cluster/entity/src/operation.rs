@@ -11,6 +11,7 @@ use std::time::Duration;
 use crate::gather::{Gather, Gathered};
 use crate::kind::{Form, Kind};
 use crate::registry::Outcome;
+use crate::release::encoded_request;
 pub use crate::step::{Done, Performer, Request, Step};
 use crate::{
     Address, Caller, Command, Data, Id, Key, Problem, ProblemClass, Query, Refusal, Release,
@@ -468,7 +469,7 @@ fn check_count(asked: &[Request]) {
 }
 
 fn request<K: Kind, D: Data>(to: &K::Key, tag: u16, request: &D) -> Request {
-    let body = request.encoded(Release::NEWEST);
+    let body = encoded_request(request);
     Request { to: Address { kind: K::TAG, key: to.to_bytes() }, tag, body }
 }
 

@@ -66,7 +66,7 @@ impl PartialOrd for Release {
     }
 }
 
-/// The value of an application in its previous layout, if it is to be written in that; see [`Data::encode`].
+/// A value in its previous layout, if it is to be written in that; see [`Data::encode`].
 pub(crate) fn downgraded<D: Data>(value: &D, release: Release) -> Option<D::Previous> {
     let is_known = release != release.runtime();
     if is_known && release.application() >= D::RELEASE.0 {
@@ -87,6 +87,14 @@ pub(crate) fn downgraded<D: Data>(value: &D, release: Release) -> Option<D::Prev
     is_lossless.then_some(before)
 }
 
+/// Encodes a command or query in the oldest layout that holds it, so that a leader of the previous release reads it.
+pub(crate) fn encoded_request<D: Data>(request: &D) -> Bytes {
+    match downgraded(request, Release::NEWEST) {
+        Some(before) => encoded_request(&before),
+        None => request.encoded(Release::NEWEST),
+    }
+}
+
 /// Encodes a reply. Unlike state, it does without the fields that the cluster's release lacks.
 pub(crate) fn encoded_reply<D: Data>(reply: &D, release: Release) -> Bytes {
     if const { D::IS_APPLICATION }
@@ -96,4 +104,32 @@ pub(crate) fn encoded_reply<D: Data>(reply: &D, release: Release) -> Bytes {
         return encoded_reply(&before, release);
     }
     reply.encoded(release)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Upgrade, data};
+
+    #[data]
+    struct EditV1(u32);
+
+    #[data(version = 2, release = 5, previous = EditV1)]
+    struct Edit(u32, Option<u32>);
+
+    impl Upgrade<EditV1> for Edit {
+        fn up(before: EditV1) -> Self {
+            Self(before.0, None)
+        }
+
+        fn down(&self) -> EditV1 {
+            EditV1(self.0)
+        }
+    }
+
+    #[test]
+    fn a_request_has_the_previous_layout_unless_that_loses_something() {
+        assert_eq!(EditV1::decode(&encoded_request(&Edit(1, None))), Ok(EditV1(1)));
+        assert_eq!(Edit::decode(&encoded_request(&Edit(1, Some(2)))), Ok(Edit(1, Some(2))));
+    }
 }
