@@ -49,7 +49,7 @@ pub fn app() -> App {
         .with(search_part::plugin())
         .with(warehouse_part::plugin())
         .with(erasure::plugin())
-        .with(backfill::plugin())
+        .with(migrations::plugin())
         .with(partial_restore::plugin())
         .with(monitoring::plugin())
         .with(web_app::plugin())

@@ -34,7 +34,7 @@ const OLD_LAYOUTS: &str = "old_layouts.rs";
 
 /// What may speak of old versions, besides [`OLD_LAYOUTS`]. Measured figures name the version that was measured.
 const HISTORY: [&str; 4] =
-    ["CHANGELOG.md", "docs/benchmarks.md", "docs/upgrade.md", "node/workers/backfill/"];
+    ["CHANGELOG.md", "docs/benchmarks.md", "docs/upgrade.md", "node/workers/migrations/"];
 
 /// Finds numbers of releases in code, and constants that name one.
 pub fn release_constants(file: &File) -> Vec<Fault> {

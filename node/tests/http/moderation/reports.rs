@@ -350,7 +350,7 @@ async fn backfill_lists_accounts_that_no_event_has_announced() {
     }
 
     for shard in 0..quick().shards {
-        backfill::list_accounts(&rig.client, ShardId(shard)).await.expect("this node leads it");
+        migrations::list_accounts(&rig.client, ShardId(shard)).await.expect("this node leads it");
     }
     lists(&rig, all, field, &json!(users)).await;
 }
