@@ -34,7 +34,7 @@ where
                 (self.head.clone(), Context::new(Transaction::new(scope, effects)));
             let outcome = <E::Kind as Kind>::Commands::run(&mut next, &mut cx, command, body)?;
             if matches!(outcome, Outcome::Reply(_)) && next != self.head {
-                let head = next.encoded(scope.release);
+                let head = next.encoded(cx.release());
                 changed = Some(Changed { head, live: Box::new(Self { head: next }) });
             }
             Ok(outcome)

@@ -185,7 +185,7 @@ impl Catalog {
 pub(crate) fn versions<D: Data>() -> Versions {
     let mut all = if const { D::VERSION > 1 } { versions::<D::Previous>() } else { Vec::new() };
     if D::IS_APPLICATION || D::VERSION == 1 {
-        all.push((D::RELEASE.0, D::LAYOUT_FINGERPRINT));
+        all.push((if D::IS_APPLICATION { D::RELEASE.0 } else { 1 }, D::LAYOUT_FINGERPRINT));
     }
     all
 }

@@ -18,7 +18,7 @@ use crate::kind::{Form, Kind, application_tag_of, tag_of};
 use crate::layout::Layout;
 use crate::registry::{Show, show};
 use crate::transaction::Transaction;
-use crate::{Command, Data, Key, Release};
+use crate::{Command, Data, Key, MaybeNew};
 
 /// A fact that a service publishes. Declared with [`event!`](crate::event!).
 pub trait Event: Data + Form {
@@ -98,8 +98,8 @@ type Deliver = dyn Fn(&dyn Any, &mut Transaction<'_>) + Send + Sync;
 #[derive(Clone)]
 pub struct Subscription {
     pub(crate) event: EventType,
-    /// It sends nothing until the cluster is finalized at this release of roost.
-    pub(crate) since: Release,
+    /// Whether its command is [new](MaybeNew).
+    is_new: bool,
     deliver: Arc<Deliver>,
 }
 
@@ -113,12 +113,12 @@ impl Subscription {
                 transaction.send(C::Kind::TAG, C::TAG, body, &mut once(key.to_bytes()), None);
             }
         };
-        Self { event: EventType::of::<V>(), since: Release::OLDEST, deliver: Arc::new(deliver) }
+        Self { event: EventType::of::<V>(), is_new: C::IS_NEW, deliver: Arc::new(deliver) }
     }
 
     /// Sends the commands of one event, as part of the record that publishes it.
     pub(crate) fn deliver(&self, event: &dyn Any, transaction: &mut Transaction<'_>) {
-        if transaction.release().runtime() >= self.since {
+        if transaction.release().supports(self.is_new) {
             (self.deliver)(event, transaction);
         }
     }

@@ -98,6 +98,7 @@ pub use kind::{Answer, Command, Durability, Entity, Handle, Kind, Offset, Query,
 pub use operation::{Operating, Operation, Stop};
 pub use permission::Permission;
 pub use refusal::{Problem, ProblemClass, Refusal};
+pub use release::MaybeNew;
 pub use route::{Method, Route};
 pub use service::Service;
 pub use setting::Setting;

@@ -6,15 +6,14 @@
 //! neither `await` nor state of its own, and must be a pure function of what it is told. Steps that need no waiting
 //! are done in place, by a [`Performer`].
 
-use std::time::Duration;
-
 use crate::gather::{Gather, Gathered};
 use crate::kind::{Form, Kind};
 use crate::registry::Outcome;
 use crate::release::encoded_request;
 pub use crate::step::{Done, Performer, Request, Step};
 use crate::{
-    Address, Caller, Command, Data, Id, Key, Problem, ProblemClass, Query, Refusal, Release,
+    Address, Caller, Command, Data, Id, Key, MaybeNew, Problem, ProblemClass, Query, Refusal,
+    Release,
 };
 
 /// Most steps of one operation: more is a loop.
@@ -24,7 +23,7 @@ pub const STEPS_MAX: usize = 64;
 pub const ASKED_MAX: usize = 1_000;
 
 /// A request from outside that concerns more than one command to one entity.
-pub trait Operation: Form + Clone + Send + Sync + 'static {
+pub trait Operation: Form + MaybeNew + Clone + Send + Sync + 'static {
     /// Its response.
     type Reply: Form;
 
@@ -55,7 +54,7 @@ impl<R: Refusal> From<R> for Stop {
 }
 
 /// What a broken driver of operations is told when it panics.
-const MISPLACED: &str = "every step is done in its own way";
+pub(crate) const MISPLACED: &str = "every step is done in its own way";
 
 /// The results of one query to many entities.
 pub type Answers<Q> = Vec<Result<<Q as Query>::Reply, <Q as Query>::Error>>;
@@ -69,6 +68,7 @@ pub type ReachableAnswers<Q> = Vec<Option<Result<<Q as Query>::Reply, <Q as Quer
 pub struct Operating<'a> {
     caller: &'a Caller,
     done: &'a [Done],
+    release: Release,
     performer: Option<&'a dyn Performer>,
     next: Option<Step>,
     is_suspended: bool,
@@ -81,7 +81,25 @@ impl<'a> Operating<'a> {
     /// Begins a run with the results of the previous run's steps.
     pub fn new(caller: &'a Caller, done: &'a [Done]) -> Self {
         let (performer, next, is_suspended, is_unsupported, gathered, asks_as) = Default::default();
-        Self { caller, done, performer, next, is_suspended, is_unsupported, gathered, asks_as }
+        let release = Release::NEWEST;
+        Self {
+            caller,
+            done,
+            release,
+            performer,
+            next,
+            is_suspended,
+            is_unsupported,
+            gathered,
+            asks_as,
+        }
+    }
+
+    /// Sets the release that decides whether [new](MaybeNew) commands and queries are supported; by default they are.
+    /// All runs of one request need the same.
+    #[must_use]
+    pub fn with_release(self, release: Release) -> Self {
+        Self { release, ..self }
     }
 
     /// Hands all new steps to a performer, and none to [`Operating::into_step`].
@@ -130,9 +148,12 @@ impl<'a> Operating<'a> {
         Ok(*id)
     }
 
-    /// Runs steps whose queries or commands are new in this release. `None` if a node of the previous release leads one
-    /// of their shards: the operation then does what that release did. It must not send another command in the place of
-    /// a new one, because a repeat may meet a new leader, and both would take effect.
+    /// Runs steps whose queries or commands are new in this release. On `None` the operation does what the previous
+    /// release did.
+    ///
+    /// A type that is [marked as new](MaybeNew) is unsupported until the cluster is finalized, and in every repeat of a
+    /// request that began before. Any other is unsupported while a node of the previous release leads its shard. Send no
+    /// other command in the place of such a one, because a repeat may meet a new leader, and both would take effect.
     ///
     /// # Errors
     ///
@@ -145,6 +166,18 @@ impl<'a> Operating<'a> {
         if std::mem::take(&mut self.is_unsupported) { Ok(None) } else { result.map(Some) }
     }
 
+    /// Refuses a new command, query or route until the cluster is finalized. That takes no step.
+    pub(crate) fn check_supported(&mut self, is_new: bool) -> Result<(), Stop> {
+        if self.release.supports(is_new) {
+            return Ok(());
+        }
+        if self.is_suspended {
+            return Err(Stop::Suspended);
+        }
+        self.is_unsupported = true;
+        Err(Stop::Refused(not_finalized()))
+    }
+
     /// Asks one entity. To see what has changed since an earlier step, [pause](Self::pause) in between.
     ///
     /// # Errors
@@ -155,6 +188,7 @@ impl<'a> Operating<'a> {
         of: &<Q::Kind as Kind>::Key,
         query: &Q,
     ) -> Result<Result<Q::Reply, Q::Error>, Stop> {
+        self.check_supported(Q::IS_NEW)?;
         self.ask_one(request::<Q::Kind, _>(of, Q::TAG, query)).and_then(try_decode)
     }
 
@@ -249,6 +283,7 @@ impl<'a> Operating<'a> {
         mut second: Vec<Request>,
         step: fn(Vec<Request>) -> Step,
     ) -> Result<(Answers<A>, Answers<B>), Stop> {
+        self.check_supported(A::IS_NEW && !asked.is_empty() || B::IS_NEW && !second.is_empty())?;
         let middle = asked.len();
         asked.append(&mut second);
         check_count(&asked);
@@ -274,6 +309,7 @@ impl<'a> Operating<'a> {
         if asked.is_empty() {
             return Ok(Vec::new());
         }
+        self.check_supported(Q::IS_NEW)?;
         let Done::Reached(answers) = self.step(|| Step::AskReachable(asked))? else {
             unreachable!("{MISPLACED}")
         };
@@ -285,7 +321,9 @@ impl<'a> Operating<'a> {
         questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
         step: fn(Vec<Request>) -> Step,
     ) -> Result<Answers<Q>, Stop> {
-        self.answers(requests(questions), step).and_then(decode_all)
+        let asked = requests(questions);
+        self.check_supported(Q::IS_NEW && !asked.is_empty())?;
+        self.answers(asked, step).and_then(decode_all)
     }
 
     /// The encoded answers to questions. No questions take no step.
@@ -331,6 +369,7 @@ impl<'a> Operating<'a> {
         to: &<C::Kind as Kind>::Key,
         command: &C,
     ) -> Result<Result<C::Reply, C::Error>, Stop> {
+        self.check_supported(C::IS_NEW)?;
         self.call_one(&|| request::<C::Kind, _>(to, C::TAG, command)).and_then(try_decode)
     }
 
@@ -349,7 +388,9 @@ impl<'a> Operating<'a> {
     /// Sends a command within a second, merged with others to the same entity. There is no answer, and a crash of
     /// the node may lose it. It is sent even if the operation then refuses.
     pub fn gather<C: Gather>(&mut self, to: &<C::Kind as Kind>::Key, command: C) {
-        self.gathered.push(Gathered::new(to, command));
+        if self.release.supports(C::IS_NEW) {
+            self.gathered.push(Gathered::new(to, command));
+        }
     }
 
     /// The result of a command, if it is the next step and has been performed.
@@ -362,69 +403,8 @@ impl<'a> Operating<'a> {
         Some(outcome)
     }
 
-    /// Hashes a password with argon2id and a new salt.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
-    pub fn hash_password(&mut self, password: &str) -> Result<String, Stop> {
-        let Done::Hash(hash) = self.step(|| Step::HashPassword(password.to_owned()))? else {
-            unreachable!("{MISPLACED}")
-        };
-        Ok(hash.clone())
-    }
-
-    /// Whether `password` has `hash`. Takes as long and says no when there is no hash.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
-    pub fn verify_password(&mut self, password: &str, hash: Option<&str>) -> Result<bool, Stop> {
-        let step = || Step::VerifyPassword {
-            password: password.to_owned(),
-            hash: hash.map(ToOwned::to_owned),
-        };
-        let Done::Verified(verified) = self.step(step)? else { unreachable!("{MISPLACED}") };
-        Ok(*verified)
-    }
-
-    /// 32 bytes that cannot be guessed.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
-    pub fn secret(&mut self) -> Result<[u8; 32], Stop> {
-        let Done::Secret(secret) = self.step(|| Step::Secret)? else { unreachable!("{MISPLACED}") };
-        Ok(*secret)
-    }
-
-    /// Signs a text, such as an address that is valid for some time. Every node of the cluster can check it; nobody else
-    /// can make it. Letters and digits, the same for the same text.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
-    pub fn sign(&mut self, text: &str) -> Result<String, Stop> {
-        let Done::Signature(signature) = self.step(|| Step::Sign(text.to_owned()))? else {
-            unreachable!("{MISPLACED}")
-        };
-        Ok(signature.clone())
-    }
-
-    /// Sleeps for a duration.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
-    pub fn pause(&mut self, duration: Duration) -> Result<(), Stop> {
-        let Done::Paused = self.step(|| Step::Pause(duration))? else {
-            unreachable!("{MISPLACED}")
-        };
-        Ok(())
-    }
-
     /// The result of the next step, if it has been performed.
-    fn step(&mut self, step: impl FnOnce() -> Step) -> Result<&'a Done, Stop> {
+    pub(crate) fn step(&mut self, step: impl FnOnce() -> Step) -> Result<&'a Done, Stop> {
         if self.is_unsupported {
             return Err(Stop::Suspended);
         }
@@ -450,6 +430,16 @@ impl<'a> Operating<'a> {
 
 /// The operation is for accounts only.
 pub const NO_ACCOUNT: ProblemClass = ProblemClass { status: 401, code: "unauthenticated" };
+
+/// The request needs a release that is not finalized.
+pub const NOT_FINALIZED: ProblemClass = ProblemClass { status: 409, code: "cluster_not_finalized" };
+
+/// The problem of a request that needs a release which is not finalized.
+pub fn not_finalized() -> Problem {
+    NOT_FINALIZED.because(
+        "This needs a field, command or kind of the new release. Upgrade all nodes, run `finalize`, and try again.",
+    )
+}
 
 fn requests<Q: Query>(
     questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
@@ -482,9 +472,11 @@ fn try_decode<R: Data, E: Data>(outcome: &Outcome) -> Result<Result<R, E>, Stop>
     if const { E::IS_APPLICATION }
         && let Outcome::Refusal(bytes) = outcome
     {
-        let class = ProblemClass { status: 409, code: "cluster_not_finalized" };
         let why = "The request was refused for a reason that only another version of the program knows. Upgrade all nodes.";
-        return E::decode(bytes).ok().map(Err).ok_or_else(|| Stop::Refused(class.because(why)));
+        return E::decode(bytes)
+            .ok()
+            .map(Err)
+            .ok_or_else(|| Stop::Refused(NOT_FINALIZED.because(why)));
     }
     Ok(decode(outcome))
 }

@@ -19,7 +19,7 @@ use crate::search::Searchable;
 use crate::setting::Settings;
 pub use crate::tables::{Items, Rows, TableEntry, TableLike, TableSet};
 use crate::transaction::{Effects, Limit, Scope, Want};
-use crate::{Context, Data, DataError, Key, Problem, Refusal, Release};
+use crate::{Context, Data, DataError, Key, MaybeNew, Problem, Refusal, Release};
 
 /// Every kind that a node can run, by [`Kind::TAG`].
 #[derive(Debug, Default)]
@@ -146,6 +146,8 @@ pub struct Entry {
     pub name: &'static str,
     /// Whether it makes room, or takes none.
     pub frees_space: bool,
+    /// [`MaybeNew::IS_NEW`]
+    pub is_new: bool,
     /// Its JSON forms, unless its kind is hidden.
     pub callable: Option<Callable>,
     /// Converts an encoded refusal to an error response.
@@ -293,6 +295,9 @@ macro_rules! sets {
             ) -> Result<Outcome, NotInContract> {
                 $(if tag == $name::TAG {
                     let command = $name::decode(_body).or(Err(NotInContract))?;
+                    if const { <$name as MaybeNew>::IS_NEW } {
+                        _cx.transaction.assume_finalized();
+                    }
                     return Ok(encoded(_head.handle(command, _cx), _cx.release()));
                 })*
                 let _ = tag;
@@ -315,6 +320,9 @@ macro_rules! sets {
             ) -> Result<Outcome, NotInContract> {
                 $(if tag == $name::TAG {
                     let query = $name::decode(_body).or(Err(NotInContract))?;
+                    if const { <$name as MaybeNew>::IS_NEW } {
+                        _cx.transaction.assume_finalized();
+                    }
                     return Ok(encoded(_head.answer(query, _cx), _cx.release()));
                 })*
                 let _ = tag;
@@ -428,6 +436,7 @@ fn entry<E: Entity, R: Data + Form, Reply: Data + Form, Error: Refusal>(
         tag,
         name: type_name::<R>(),
         frees_space,
+        is_new: R::IS_NEW,
         callable: if const { E::INSPECTION.shows_values() } {
             Some(Callable { encode: inspection::encode::<R>, reply: show::<Reply> })
         } else {

@@ -33,6 +33,11 @@ impl Release {
         self.runtime().0 >= Self::NEWEST.0
     }
 
+    /// Whether all nodes know a type with this [`MaybeNew::IS_NEW`].
+    pub(crate) const fn supports(self, is_new: bool) -> bool {
+        !is_new || self.is_finalized()
+    }
+
     /// The finalized release of the application. Where none is set, as in tests, it is [`APPLICATION_RELEASE_MAX`].
     pub const fn application(self) -> u16 {
         match self.0 >> RUNTIME_BITS {
@@ -64,6 +69,20 @@ impl PartialOrd for Release {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
+}
+
+/// A command, query, event or operation, which `#[data(release = N)]` marks as new in this release of roost.
+///
+/// Until the cluster is finalized, operations and routes refuse what is new with `cluster_not_finalized`, and handlers
+/// neither send nor publish it. So the handler of a new command or query always sees a finalized release.
+#[diagnostic::on_unimplemented(note = "write #[data] above `{Self}`")]
+pub trait MaybeNew {
+    /// Whether the previous release lacks it.
+    const IS_NEW: bool = false;
+}
+
+impl<D: Data> MaybeNew for D {
+    const IS_NEW: bool = !D::IS_APPLICATION && D::VERSION == 1 && D::RELEASE.0 == Release::NEWEST.0;
 }
 
 /// A value in its previous layout, if it is to be written in that; see [`Data::encode`].

@@ -15,9 +15,9 @@ use serde_json::{Map, Value};
 
 use crate::kind::{Form, Kind};
 use crate::names::{folder_name, type_name};
-use crate::operation::{Operating, Operation, Stop};
+use crate::operation::{NOT_FINALIZED, Operating, Operation, Stop};
 use crate::reply::{Content, Redirect, Reply, ReplyForm};
-use crate::{Caller, Command, Permission, ProblemClass, Query, Refusal};
+use crate::{Caller, Command, MaybeNew, Permission, ProblemClass, Query, Refusal};
 
 /// An HTTP method.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -121,6 +121,7 @@ pub struct Route {
     pub max_age_seconds: Option<u32>,
     /// The tag and name of the kind that it leads to, and which entity. An operation has none.
     pub(crate) target: Option<(u16, &'static str, Of)>,
+    is_new: bool,
     run: Box<Run>,
 }
 
@@ -192,12 +193,15 @@ impl Route {
         Self { form: ReplyForm::Content(of), ..route }
     }
 
-    fn new<F: Form, R: Form>(
+    fn new<F: Form + MaybeNew, R: Form>(
         method: Method,
         path: &'static str,
-        problems: Vec<ProblemClass>,
+        mut problems: Vec<ProblemClass>,
         run: Box<Run>,
     ) -> Self {
+        if F::IS_NEW && !problems.contains(&NOT_FINALIZED) {
+            problems.push(NOT_FINALIZED);
+        }
         Self {
             method,
             path,
@@ -216,6 +220,7 @@ impl Route {
             ignores_body: false,
             max_age_seconds: None,
             target: None,
+            is_new: F::IS_NEW,
             run,
         }
     }
@@ -303,6 +308,7 @@ impl Route {
     ///
     /// [`Stop`]
     pub fn run(&self, input: &Input, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+        cx.check_supported(self.is_new)?;
         (self.run)(input, cx)
     }
 }

@@ -12,7 +12,7 @@ use crate::registry::{Family, Registry};
 use crate::route::Of;
 use crate::search::Searchable;
 use crate::setting::SettingType;
-use crate::{Channel, ChannelType, Command, Release, Route, Setting};
+use crate::{Channel, ChannelType, Command, Route, Setting};
 
 /// All that a service brings to a node, which needs nothing else of it.
 #[derive(Debug)]
@@ -94,21 +94,8 @@ impl Service {
     /// Subscribes to an event: `receivers` turns each one into commands, sent as messages of the record that publishes
     /// it. Must be a pure function: it runs as often as the publishing handler.
     #[must_use]
-    pub fn on<V: Event, C: Command>(self, receivers: fn(&V) -> Commands<C>) -> Self {
-        self.on_since(Release::OLDEST, receivers)
-    }
-
-    /// As [`Service::on`], for a command that is new in a release of roost. Events are skipped until the cluster is
-    /// finalized at that release, because an older node would make the command a dead letter.
-    #[must_use]
-    pub fn on_since<V: Event, C: Command>(
-        mut self,
-        release: Release,
-        receivers: fn(&V) -> Commands<C>,
-    ) -> Self {
-        let mut subscription = Subscription::of::<V, C>(receivers);
-        subscription.since = release;
-        self.subscriptions.push(subscription);
+    pub fn on<V: Event, C: Command>(mut self, receivers: fn(&V) -> Commands<C>) -> Self {
+        self.subscriptions.push(Subscription::of::<V, C>(receivers));
         self.needed_kinds.push((C::Kind::TAG, C::Kind::NAME));
         self
     }

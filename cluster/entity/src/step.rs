@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::operation::MISPLACED;
 use crate::registry::Outcome;
-use crate::{Address, Id, Operating};
+use crate::{Address, Id, Operating, Stop};
 
 /// A request to one entity, encoded.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -61,6 +62,67 @@ impl Operating<'_> {
     /// other queries keep the real caller. The route must admit only those who may read all that the account can.
     pub fn ask_as(&mut self, account: Id) {
         self.asks_as = Some(account);
+    }
+
+    /// Hashes a password with argon2id and a new salt.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn hash_password(&mut self, password: &str) -> Result<String, Stop> {
+        let Done::Hash(hash) = self.step(|| Step::HashPassword(password.to_owned()))? else {
+            unreachable!("{MISPLACED}")
+        };
+        Ok(hash.clone())
+    }
+
+    /// Whether `password` has `hash`. Takes as long and says no when there is no hash.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn verify_password(&mut self, password: &str, hash: Option<&str>) -> Result<bool, Stop> {
+        let step = || Step::VerifyPassword {
+            password: password.to_owned(),
+            hash: hash.map(ToOwned::to_owned),
+        };
+        let Done::Verified(verified) = self.step(step)? else { unreachable!("{MISPLACED}") };
+        Ok(*verified)
+    }
+
+    /// 32 bytes that cannot be guessed.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn secret(&mut self) -> Result<[u8; 32], Stop> {
+        let Done::Secret(secret) = self.step(|| Step::Secret)? else { unreachable!("{MISPLACED}") };
+        Ok(*secret)
+    }
+
+    /// Signs a text, such as an address that is valid for some time. Every node of the cluster can check it; nobody else
+    /// can make it. Letters and digits, the same for the same text.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn sign(&mut self, text: &str) -> Result<String, Stop> {
+        let Done::Signature(signature) = self.step(|| Step::Sign(text.to_owned()))? else {
+            unreachable!("{MISPLACED}")
+        };
+        Ok(signature.clone())
+    }
+
+    /// Sleeps for a duration.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn pause(&mut self, duration: Duration) -> Result<(), Stop> {
+        let Done::Paused = self.step(|| Step::Pause(duration))? else {
+            unreachable!("{MISPLACED}")
+        };
+        Ok(())
     }
 }
 

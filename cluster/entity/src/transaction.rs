@@ -228,6 +228,7 @@ pub struct WakeUp {
 pub struct Transaction<'a> {
     scope: &'a Scope<'a>,
     effects: &'a mut Effects,
+    release: Cell<Release>,
     /// Reads and bulk writes of single rows until the next one that is a yield point.
     accesses_left: Cell<u8>,
 }
@@ -235,7 +236,7 @@ pub struct Transaction<'a> {
 impl<'a> Transaction<'a> {
     /// Begins a run that notes in `effects` what it does.
     pub fn new(scope: &'a Scope<'a>, effects: &'a mut Effects) -> Self {
-        Self { scope, effects, accesses_left: Cell::new(0) }
+        Self { scope, effects, release: Cell::new(scope.release), accesses_left: Cell::new(0) }
     }
 
     pub(crate) fn key(&self) -> &[u8] {
@@ -252,7 +253,12 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn release(&self) -> Release {
-        self.scope.release
+        self.release.get()
+    }
+
+    /// Runs as in a finalized cluster. A new command or query proves that, a moment before its shard may know it.
+    pub(crate) fn assume_finalized(&self) {
+        self.release.update(|it| Release(it.0 - it.runtime().0 + Release::NEWEST.0));
     }
 
     pub(crate) fn settings(&self) -> &Settings {
@@ -272,7 +278,7 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn reborrow(&mut self) -> Transaction<'_> {
-        Transaction::new(self.scope, self.effects)
+        Transaction { release: self.release.clone(), ..Transaction::new(self.scope, self.effects) }
     }
 
     pub(crate) fn id(&mut self) -> Id {

@@ -242,7 +242,7 @@ impl Executor {
                     self.is_backing_off = true;
                     return Some(Attempt::Postpone);
                 }
-                self.give_up(message, &crate::meta::application::not_finalized());
+                self.give_up(message, &entity::operation::not_finalized());
             }
             Executed::Panicked(text) => {
                 return self.failed(message, &run, &Failure::Panicked, &text, may_wait);

@@ -4,9 +4,7 @@
 use std::collections::BTreeMap;
 
 use entity::application::{BUILTIN, Catalog};
-use entity::{
-    Answer, Context, Handle, Never, Problem, ProblemClass, Release, Table, data, refusals,
-};
+use entity::{Answer, Context, Handle, Never, Release, Table, data, refusals};
 
 use super::api::NODES_MAX;
 use super::entity::{Meta, Nodes, is_node};
@@ -94,13 +92,6 @@ refusals! {
         Behind { node: String, release: u16 } => 409 "nodes_behind" "The node {node} does not run release {release} of the application. Upgrade it first.",
         Mixed { one: String, other: String } => 409 "programs_differ" "The nodes {one} and {other} have different kinds or layouts. Start the same program on all nodes.",
     }
-}
-
-/// The problem of a request that needs a release which is not finalized.
-pub fn not_finalized() -> Problem {
-    ProblemClass { status: 409, code: "cluster_not_finalized" }.because(
-        "This needs a field, command or kind of the new release. Upgrade all nodes, run `finalize`, and try again.",
-    )
 }
 
 impl Handle<RegisterProgram> for Meta {

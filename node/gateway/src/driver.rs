@@ -2,24 +2,23 @@
 //! operation again with the result.
 //!
 //! A request with an `Idempotency-Key` takes the way of `keyed_run`. Only where there are no checkpoints does it stay
-//! here: in a cluster of release 4, and for a key that was first used there. Its commands are then named by position.
+//! here: in a cluster of release 4, and for a key that was first used there. Its commands are then named by position,
+//! so it takes the path of release 4 even after `roost finalize`: a repeat has to find their replies.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use base::accounts::api::{Accounts, IsRelease5};
 use base::outcome::after_change;
 use base::write_check;
 use boot::secret::Secret;
 use boot::world::SECRET_BYTES;
 use bytes::Bytes;
-use cluster::meta::application::not_finalized;
 use cluster::request::{Answer, Failure, RequestId, Trace};
 use config::Config;
-use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
+use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop, not_finalized};
 use entity::registry::Outcome;
-use entity::{Caller, Data, Id, Kind, Problem, Query, Release};
+use entity::{Caller, Data, Id, Problem, Release};
 use futures::FutureExt;
 use runtime::client::Client;
 use runtime::reads::CaughtUp;
@@ -97,15 +96,15 @@ impl Driver {
         mut operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Problem> {
         let mut taken = Taken::default();
+        let mut release = self.release(drive.deadline).await.ok_or_else(late)?;
         if let Some(key) = &drive.key
-            && (key.has_token_ended
-                || Box::pin(self.release(drive.deadline)).await.ok_or_else(late)?.is_finalized())
+            && (key.has_token_ended || release.is_finalized())
         {
             // Boxed: other requests need no room for it. A unique borrow, since the operation need not be `Sync`.
             match Box::pin(self.run_keyed(drive, key, &mut operation)).await {
                 Ok(reply) => return Ok(reply),
                 Err(Halt::Problem(problem)) => return Err(problem),
-                Err(Halt::NoCheckpoint) => taken.is_repeat = true,
+                Err(Halt::NoCheckpoint) => (taken.is_repeat, release) = (true, Release::OLDEST),
             }
         }
         let (mut done, caught_up) = (Vec::new(), CaughtUp::default());
@@ -113,7 +112,9 @@ impl Driver {
             let begun = {
                 let begin = |step| self.begin_step(drive, step, &caught_up);
                 let in_place = InPlace::new(&begin, STEPS_MAX - done.len());
-                let mut cx = Operating::new(&drive.caller, &done).with_performer(&in_place);
+                let mut cx = Operating::new(&drive.caller, &done)
+                    .with_release(release)
+                    .with_performer(&in_place);
                 let result = if taken.may_differ(&done) {
                     // The reply under a name may be that of another command, which the operation cannot decode.
                     catch_unwind(AssertUnwindSafe(|| operation(&mut cx)))
@@ -135,9 +136,7 @@ impl Driver {
                         let is_doubtful = taken.may_differ(&done) && taken.calls == 0;
                         return Err(if is_doubtful { not_repeatable() } else { problem });
                     }
-                    Err(Stop::Suspended) => {
-                        in_place.end(&mut done).ok_or_else(|| self.unsupported())?
-                    }
+                    Err(Stop::Suspended) => in_place.end(&mut done).ok_or_else(not_finalized)?,
                 }
             };
             let may_have_happened = taken.calls > 0 || matches!(begun, Begun::Left(Step::Call(_)));
@@ -156,9 +155,13 @@ impl Driver {
 
     /// The release of the cluster. A node that has just started waits until it knows it; none if that takes too long.
     pub(crate) async fn release(&self, deadline: Instant) -> Option<Release> {
+        let roster = self.client.router().roster();
+        if roster.directory().is_some() {
+            return Some(roster.release());
+        }
         let mut rosters = self.client.router().rosters();
         let waiting = rosters.wait_for(|it| it.directory().is_some());
-        Some(timeout_at(deadline, waiting).await.ok()?.ok()?.release())
+        Some(Box::pin(timeout_at(deadline, waiting)).await.ok()?.ok()?.release())
     }
 
     /// Takes one step of a request without a key.
@@ -211,9 +214,6 @@ impl Driver {
         step: Step,
         caught_up: &'a CaughtUp,
     ) -> Begun<'a> {
-        if takes_path_of_release_4(drive, &step) {
-            return Begun::Left(step);
-        }
         if !matches!(step, Step::Ask(_) | Step::Sign(_)) {
             caught_up.forget();
         }
@@ -253,7 +253,6 @@ impl Driver {
             crate::scheduler::rest();
         }
         Ok(match step {
-            _ if takes_path_of_release_4(drive, &step) => Done::Unsupported,
             Step::Ask(_)
             | Step::AskAs(..)
             | Step::AskRecent(_)
@@ -302,12 +301,6 @@ impl Driver {
     pub(crate) fn is_unsupported(&self, problem: &Problem) -> bool {
         problem.class == Failure::Malformed.class()
             && self.client.router().roster().releases() != Release::NEWEST
-    }
-
-    /// The problem of an operation that cannot do without such a step.
-    pub(crate) fn unsupported(&self) -> Problem {
-        let is_application = self.client.node().registry().catalog().is_some();
-        if is_application { not_finalized() } else { Failure::Malformed.problem() }
     }
 
     async fn call(
@@ -381,13 +374,6 @@ impl Taken {
         self.names += 1;
         key.command(self.names)
     }
-}
-
-/// Whether a request whose commands are named by position asks for the release. It has to send the commands of release 4
-/// whatever the answer is by now: a repeat finds their replies.
-fn takes_path_of_release_4(drive: &Drive, step: &Step) -> bool {
-    let is_asked = |it: &Request| (it.to.kind, it.tag) == (Accounts::TAG, IsRelease5::TAG);
-    drive.key.is_some() && matches!(step, Step::Ask(all) if all.iter().any(is_asked))
 }
 
 /// The problem of a repeat that cannot take the path of its first attempt.

@@ -15,7 +15,7 @@ use base::write_check::REJECTED;
 use bytes::Bytes;
 use cluster::request::{Answer, Failure, FirstCommand};
 use entity::gather::Gathered;
-use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
+use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop, not_finalized};
 use entity::registry::Outcome;
 use entity::{Caller, Data, Key, Kind, Problem, ProblemClass};
 use runtime::reads::CaughtUp;
@@ -141,7 +141,7 @@ impl<'a> KeyedRun<'a> {
 
     /// Gets the result of the next step, or goes back to the results of an earlier attempt.
     async fn advance(&mut self, step: Option<Step>) -> Result<(), Halt> {
-        let step = step.ok_or_else(|| self.driver.unsupported())?;
+        let step = step.ok_or_else(not_finalized)?;
         if self.done.len() >= STEPS_MAX {
             return Err(too_many_steps().into());
         }
