@@ -217,7 +217,7 @@ impl<'a, E: Entity> Context<'a, E> {
     /// Sends `command` to another entity, if and once this transaction commits. It is handled exactly
     /// once, behind earlier messages to that key; a refusal makes it a dead letter.
     pub fn send<C: Command>(&mut self, to: &<C::Kind as Kind>::Key, command: &C) {
-        let Some(body) = self.encode_if_supported(command) else { return };
+        let Some(body) = self.encode_supported(command) else { return };
         self.transaction.send(C::Kind::TAG, C::TAG, body, &mut once(to.to_bytes()), None);
     }
 
@@ -227,7 +227,7 @@ impl<'a, E: Entity> Context<'a, E> {
         to: impl IntoIterator<Item = <C::Kind as Kind>::Key>,
         command: &C,
     ) {
-        let Some(body) = self.encode_if_supported(command) else { return };
+        let Some(body) = self.encode_supported(command) else { return };
         let mut targets = to.into_iter().map(|key| key.to_bytes());
         self.transaction.send(C::Kind::TAG, C::TAG, body, &mut targets, None);
     }
@@ -240,22 +240,22 @@ impl<'a, E: Entity> Context<'a, E> {
         command: &C,
         refused: &R,
     ) {
-        let Some(body) = self.encode_if_supported(command) else { return };
-        let refused = self.encode_if_supported(refused).map(|it| (R::TAG, it));
+        let Some(body) = self.encode_supported(command) else { return };
+        let refused = self.encode_supported(refused).map(|it| (R::TAG, it));
         self.transaction.send(C::Kind::TAG, C::TAG, body, &mut once(to.to_bytes()), refused);
     }
 
     /// As [`Context::send_or`], for a command that was stored with its address and encoded.
     pub fn send_request_or<R: Command<Kind = E::Kind>>(&mut self, request: Request, refused: &R) {
         let Request { to, tag, body } = request;
-        let refused = self.encode_if_supported(refused).map(|it| (R::TAG, it));
+        let refused = self.encode_supported(refused).map(|it| (R::TAG, it));
         self.transaction.send(to.kind, tag, body, &mut once(to.key), refused);
     }
 
     /// Publishes an event: subscribed entities get their commands as messages of this transaction, and it is appended
     /// to the event log of the shard. Its service has to declare it ([`Service::publishes`](crate::Service::publishes)).
     pub fn publish<V: Event>(&mut self, event: &V) {
-        let Some(body) = self.encode_if_supported(event) else { return };
+        let Some(body) = self.encode_supported(event) else { return };
         self.transaction.publish(V::TAG, body, event);
     }
 
@@ -264,12 +264,12 @@ impl<'a, E: Entity> Context<'a, E> {
     /// Timers cannot be cancelled. Keep the deadline in the state, and check it when the timer fires.
     #[doc(alias("timer", "alarm", "reminder"))]
     pub fn wake_at<C: Command<Kind = E::Kind>>(&mut self, at: Time, command: &C) {
-        let Some(body) = self.encode_if_supported(command) else { return };
+        let Some(body) = self.encode_supported(command) else { return };
         self.transaction.wake_at(at, C::TAG, body);
     }
 
     /// Encodes a command or event, unless it is [new](MaybeNew) and the cluster is not finalized.
-    fn encode_if_supported<D: Data>(&self, value: &D) -> Option<Bytes> {
+    fn encode_supported<D: Data>(&self, value: &D) -> Option<Bytes> {
         if self.release().supports(D::IS_NEW) {
             Some(encode(value, &self.transaction))
         } else {

@@ -166,6 +166,15 @@ impl<'a> Operating<'a> {
         if std::mem::take(&mut self.is_unsupported) { Ok(None) } else { result.map(Some) }
     }
 
+    /// Is unsupported where a call of `T` would be: for a command that is sent indirectly, as the step of a saga.
+    ///
+    /// # Errors
+    ///
+    /// [`NOT_FINALIZED`]
+    pub fn require<T: MaybeNew>(&mut self) -> Result<(), Stop> {
+        self.check_supported(T::IS_NEW)
+    }
+
     /// Refuses a new command, query or route until the cluster is finalized. That takes no step.
     pub(crate) fn check_supported(&mut self, is_new: bool) -> Result<(), Stop> {
         if self.release.supports(is_new) {
@@ -188,7 +197,7 @@ impl<'a> Operating<'a> {
         of: &<Q::Kind as Kind>::Key,
         query: &Q,
     ) -> Result<Result<Q::Reply, Q::Error>, Stop> {
-        self.check_supported(Q::IS_NEW)?;
+        self.require::<Q>()?;
         self.ask_one(request::<Q::Kind, _>(of, Q::TAG, query)).and_then(try_decode)
     }
 
@@ -309,7 +318,7 @@ impl<'a> Operating<'a> {
         if asked.is_empty() {
             return Ok(Vec::new());
         }
-        self.check_supported(Q::IS_NEW)?;
+        self.require::<Q>()?;
         let Done::Reached(answers) = self.step(|| Step::AskReachable(asked))? else {
             unreachable!("{MISPLACED}")
         };
@@ -369,7 +378,7 @@ impl<'a> Operating<'a> {
         to: &<C::Kind as Kind>::Key,
         command: &C,
     ) -> Result<Result<C::Reply, C::Error>, Stop> {
-        self.check_supported(C::IS_NEW)?;
+        self.require::<C>()?;
         self.call_one(&|| request::<C::Kind, _>(to, C::TAG, command)).and_then(try_decode)
     }
 

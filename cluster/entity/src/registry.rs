@@ -87,8 +87,13 @@ impl Registry {
     /// The name of a command or a query, as `kind.Name`.
     pub fn operation(&self, kind: u16, tag: u16, is_query: bool) -> String {
         let Some(family) = self.kind(kind) else { return format!("{kind}.{tag}") };
-        let entry = if is_query { family.query(tag) } else { family.command(tag) };
-        format!("{}.{}", family.name, entry.map_or("unknown", |it| it.name))
+        format!("{}.{}", family.name, family.entry(tag, is_query).map_or("unknown", |it| it.name))
+    }
+
+    /// Whether a command or query is [new](MaybeNew), and `release` is not finalized. Only then does it look anything up.
+    pub fn is_unsupported(&self, release: Release, kind: u16, tag: u16, is_query: bool) -> bool {
+        let entry = || self.kind(kind)?.entry(tag, is_query);
+        !release.supports(true) && entry().is_some_and(|it| it.is_new)
     }
 
     /// All kinds in the order of their tags.
@@ -146,8 +151,7 @@ pub struct Entry {
     pub name: &'static str,
     /// Whether it makes room, or takes none.
     pub frees_space: bool,
-    /// [`MaybeNew::IS_NEW`]
-    pub is_new: bool,
+    is_new: bool,
     /// Its JSON forms, unless its kind is hidden.
     pub callable: Option<Callable>,
     /// Converts an encoded refusal to an error response.
@@ -415,6 +419,10 @@ impl Family {
     /// Whether it is an application's kind whose inputs no operator may see.
     pub fn hides_dead_letters(&self) -> bool {
         self.is_application && (self.has_credentials() || !self.inspection.shows_values())
+    }
+
+    fn entry(&self, tag: u16, is_query: bool) -> Option<&Entry> {
+        if is_query { self.query(tag) } else { self.command(tag) }
     }
 
     /// Finds a command by its tag.

@@ -33,6 +33,12 @@ impl Release {
         self.runtime().0 >= Self::NEWEST.0
     }
 
+    /// The newest release of roost, with the same release of the application.
+    #[must_use]
+    pub const fn finalized(self) -> Self {
+        Self(self.0 - self.runtime().0 + Self::NEWEST.0)
+    }
+
     /// Whether all nodes know a type with this [`MaybeNew::IS_NEW`].
     pub(crate) const fn supports(self, is_new: bool) -> bool {
         !is_new || self.is_finalized()

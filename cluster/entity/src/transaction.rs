@@ -258,7 +258,7 @@ impl<'a> Transaction<'a> {
 
     /// Runs as in a finalized cluster. A new command or query proves that, a moment before its shard may know it.
     pub(crate) fn assume_finalized(&self) {
-        self.release.update(|it| Release(it.0 - it.runtime().0 + Release::NEWEST.0));
+        self.release.update(Release::finalized);
     }
 
     pub(crate) fn settings(&self) -> &Settings {

@@ -146,9 +146,9 @@ impl Client {
         };
         // A new kind gets no data while a node that lacks it may still lead.
         let kind = request.to.kind;
-        if entity::kind::APPLICATION_TAGS.contains(&kind)
-            && router.roster().catalog.as_ref().is_some_and(|it| !it.kinds.contains_key(&kind))
-        {
+        let is_new_kind = entity::kind::APPLICATION_TAGS.contains(&kind)
+            && router.roster().catalog.as_ref().is_some_and(|it| !it.kinds.contains_key(&kind));
+        if is_new_kind || self.is_unsupported(&request, false) {
             return Answer::Failure(Failure::Malformed);
         }
         if let Some(key) = key {
@@ -326,6 +326,10 @@ impl Client {
                     continue;
                 }
             };
+            if self.is_unsupported(&request, true) {
+                all.push(Answer::Failure(Failure::Malformed));
+                continue;
+            }
             let request = self.with(caller.clone(), Verb::Query, request);
             if let Some(answer) = known(index, shard, &request) {
                 all.push(answer);
@@ -363,6 +367,13 @@ impl Client {
             }
         }
         all
+    }
+
+    /// Whether a request is new in this release, and the cluster is not finalized. It fails as at a leader that lacks it.
+    fn is_unsupported(&self, request: &operation::Request, is_query: bool) -> bool {
+        let (registry, release) =
+            (self.inner.node.registry(), self.inner.router.roster().release());
+        registry.is_unsupported(release, request.to.kind, request.tag, is_query)
     }
 
     /// Where a request belongs. A node that has just begun waits until it knows the cluster.

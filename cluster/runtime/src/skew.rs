@@ -251,8 +251,7 @@ pub(crate) async fn share_time(parts: &Parts) {
         while !clock.is_confirmed() {
             context.sleep(SERVICE_TIMEOUT).await;
             let lacks_majority = health.skew.verdict.with(|it| it.no_majority_since.is_some());
-            // Nodes of the previous release lack the service.
-            if !lacks_majority || !router.roster().release().is_finalized() {
+            if !lacks_majority {
                 continue;
             }
             let readings = join_all(voters(parts).into_iter().map(|it| ask_time(parts, it))).await;

@@ -53,6 +53,11 @@ impl Executor {
         if self.quarantines.entities.contains_key(command.to) {
             return Executed::Failed(Failure::Quarantined);
         }
+        // Its caller knows that the cluster is finalized. Later commands must not drop what it stores in a new layout.
+        let release = self.setup.release;
+        if self.setup.registry.is_unsupported(release, command.to.kind, command.command, false) {
+            self.setup.release = release.finalized();
+        }
         match self.bring_in(ledger, command, fetched, false) {
             Ok(()) => {}
             Err(Missing::Row(want)) => return Executed::Miss(want),
