@@ -130,8 +130,11 @@ await does('Edit pages', { eviction: ['lfu'] });
 await shows('volatile, single, LFU');
 assert.equal((await api('stores/pages')).memory_bytes_max, 64 << 20);
 await page.click('td a.button');
-await secret('New access key', { label: 'web', is_read_only: true });
-await shows('Read only');
+await fill({ name: 'web' });
+await press('Create');
+await page.waitForSelector('dialog pre');
+await press('Close').then(closed);
+assert.deepEqual((await items('operator/keys'))[0].scopes, ['stores:pages']);
 
 await open('limits');
 await does('New limit', { name: 'posting', limit: '5', routes: 'POST /v2/posts' });
@@ -142,9 +145,9 @@ await open('cache');
 await does('Purge a tag', { tag: 'news' });
 await shows('Tag news');
 
-await open('api-keys');
-await secret('New API key', { name: 'shop', expires_at: '2099-01-01T09:00' });
-assert.match((await items('operator/api-keys'))[0].expires_at, /^2099-01-01T00:00:00/);
+await open('alerts');
+await does('New silence', { name: 'night', matchers: 'instance=n9', ends_at: '2099-01-01T09:00' });
+assert.match((await items('operator/silences'))[0].silence.ends_at, /^2099-01-01T00:00:00/);
 
 await open('handles');
 await submit('Reserve a handle', { handle: 'x' });

@@ -1,4 +1,5 @@
 // What the owner has to know besides an entry's own links and members: who gets it through a folder, and who is pinned.
+import { Refusal } from 'roost-sdk';
 import { call } from '../api/client';
 import { Problem } from '../parts/Problem';
 import { useAttempts } from '../parts/work';
@@ -74,6 +75,8 @@ export const Pins = ({ entry: { path, file } }: { entry: Entry }) => {
   const list = usePages((page) => call('get', '/v2/drive/pins', { query: { path, ...page } }), base);
   const { error, attempt } = useAttempts();
   const said = texts.value;
+  // A cluster that is not finalized has no pins.
+  if (list.error.value instanceof Refusal && list.error.value.code === 'cluster_not_finalized') return null;
   if (!list.error.value && !list.pages.value?.[0]?.items.length) return null;
   const confirm = (pin: string) =>
     attempt(() => call('delete', '/v2/drive/pins/{pin}', { path: { pin }, query: { path, base } }).then(list.reload));

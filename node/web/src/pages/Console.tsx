@@ -15,8 +15,8 @@ import { Gateway } from './console/gateway/Gateway';
 import { Jobs } from './console/Jobs';
 import { Backups } from './console/manage/Backups';
 import { Notifications } from './console/manage/Notifications';
-import { StoreKeys, Stores } from './console/manage/Stores';
-import { ApiKeys, Cache, Flags, Limits } from './console/manage/Traffic';
+import { Stores } from './console/manage/Stores';
+import { Cache, Flags, Limits } from './console/manage/Traffic';
 import { Buckets, Handles, User, Users } from './console/manage/Users';
 import { Webhook, Webhooks } from './console/manage/Webhooks';
 import { DeadLetters, Sagas, Schedules } from './console/manage/Work';
@@ -38,7 +38,6 @@ type Route = { tab: Tab; page: ComponentChildren };
 
 const ROUTES: Routes<Route> = {
   '/console/alerts': () => ({ tab: 'alertsPage', page: <Alerts /> }),
-  '/console/api-keys': () => ({ tab: 'apiKeysPage', page: <ApiKeys /> }),
   '/console/audit': () => ({ tab: 'auditPage', page: <Audit /> }),
   '/console/backups': () => ({ tab: 'backupsPage', page: <Backups /> }),
   '/console/buckets': () => ({ tab: 'bucketsPage', page: <Buckets /> }),
@@ -65,7 +64,6 @@ const ROUTES: Routes<Route> = {
   '/console/search': () => ({ tab: 'searchPage', page: <Search /> }),
   '/console/service-map': () => ({ tab: 'tracesPage', page: <ServiceMap /> }),
   '/console/stores': () => ({ tab: 'storesPage', page: <Stores /> }),
-  '/console/stores/:store': ({ store }) => ({ tab: 'storesPage', page: <StoreKeys key={store} store={store!} /> }),
   '/console/traces': () => ({ tab: 'tracesPage', page: <Records signal="traces" /> }),
   '/console/traces/:id': ({ id }) => ({ tab: 'tracesPage', page: <Trace key={id} id={id!} /> }),
   '/console/users': () => ({ tab: 'usersPage', page: <Users /> }),

@@ -49,9 +49,7 @@ export const chooseOrder = (order: FeedOrder) => {
 /** What those one follows have written, in the order that one has chosen. */
 export const homeList = () => {
   const order = feedOrder.value;
-  // Nodes of any release know the order in which feeds are anyway.
-  const more = order === 'latest' ? {} : { order };
-  return listOf(`home ${order}`, (query) => call('get', '/v2/me/feed', { query: { ...query, ...more } }));
+  return listOf(`home ${order}`, (query) => call('get', '/v2/me/feed', { query: { ...query, order } }));
 };
 export const publicList = () => listOf<number>('public', (query) => call('get', '/v2/public/posts', { query }));
 

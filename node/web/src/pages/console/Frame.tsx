@@ -42,7 +42,6 @@ const GROUPS = {
     flagsPage: '/console/flags',
     limitsPage: '/console/limits',
     cachePage: '/console/cache',
-    apiKeysPage: '/console/api-keys',
   },
   access: { keysPage: '/console/keys', auditPage: '/console/audit', docs: '/docs' },
 };

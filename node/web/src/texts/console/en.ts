@@ -29,7 +29,6 @@ export const en = {
   flagsPage: 'Feature flags',
   limitsPage: 'Rate limits',
   cachePage: 'Cache',
-  apiKeysPage: 'API keys',
   metricsPage: 'Metrics',
   alertsPage: 'Alerts',
   tracesPage: 'Traces',
@@ -352,7 +351,7 @@ export const en = {
   reports: {
     off: 'The warehouse is off. It keeps its files in a bucket of its own account, which cannot log in.',
     bucket: 'Bucket',
-    keys: 'Keys of PostHog and Segment clients, if any',
+    newKey: 'New key for PostHog and Segment clients',
     turnOn: 'Turn on',
     zone: 'Time zone of reports',
     setZone: 'Set time zone',

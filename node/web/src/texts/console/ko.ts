@@ -18,7 +18,6 @@ export const ko: Texts = {
   flagsPage: '기능 플래그',
   limitsPage: '요청 제한',
   cachePage: '캐시',
-  apiKeysPage: 'API 키',
   metricsPage: '지표',
   alertsPage: '경보',
   tracesPage: '트레이스',
@@ -351,7 +350,7 @@ export const ko: Texts = {
   reports: {
     off: '웨어하우스가 꺼져 있습니다. 파일은 로그인할 수 없는 전용 계정의 버킷에 저장됩니다.',
     bucket: '버킷',
-    keys: 'PostHog와 Segment 클라이언트의 키(선택)',
+    newKey: 'PostHog와 Segment 클라이언트용 새 키',
     turnOn: '켜기',
     zone: '보고서 시간대',
     setZone: '시간대 설정',

@@ -15,7 +15,6 @@ export const en = {
     notNumber: 'Write one number on each line.',
     remove: 'Remove',
     show: 'Show',
-    shownOnce: 'Copy the secret now. It is not shown again.',
     unset: 'Default',
   },
   words: {
@@ -244,18 +243,9 @@ export const en = {
       },
     },
     delete: 'All its data is deleted, and its clients are disconnected. This cannot be undone.',
-  },
-  storeKeys: {
-    title: 'Access keys',
-    intro: 'A client logs in with the name of the store as its user, and a secret as its password.',
-    none: 'This store has no access keys yet.',
-    ports: (addresses: string) => `Redis clients connect to ${addresses}.`,
+    ports: (addresses: string) =>
+      `Redis clients connect to ${addresses}, with the name of a store as their user and a key as their password.`,
     noPorts: 'The Redis port is off. Set listen in the section [stores] of the settings.',
-    columns: { label: 'Purpose', access: 'Access', created: 'Created' },
-    reads: 'Read only',
-    writes: 'Read and write',
-    create: { label: 'New access key', submit: 'Create', fields: { label: ['Purpose'], is_read_only: ['Read only'] } },
-    delete: 'Its connections end within seconds.',
   },
   flags: {
     intro: 'Turn a feature on for some or all users without a deployment. Programs read flags through OpenFeature.',
@@ -342,22 +332,6 @@ export const en = {
       fields: { tag: ['Tag', 'A value of the header Cache-Tag or Surrogate-Key.'] },
     },
     all: { label: 'Purge everything', text: 'Your servers get all requests until the cache has filled again.' },
-  },
-  apiKeys: {
-    intro:
-      'Clients send these keys to routes of the reverse proxy and to read flags. The keys of operators are under Access.',
-    none: 'There are no API keys yet.',
-    columns: { name: 'Name', scopes: 'Scopes', expires: 'Expires' },
-    create: {
-      label: 'New API key',
-      submit: 'Create',
-      fields: {
-        name: NAME,
-        scopes: ['Scopes', 'One on each line, as your routes ask for them.'],
-        expires_at: ['Expires', 'Leave it empty for a key that does not expire.'],
-      },
-    },
-    delete: 'All nodes refuse the key within a second.',
   },
   broadcasts: {
     title: 'Broadcasts',

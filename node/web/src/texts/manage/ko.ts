@@ -16,7 +16,6 @@ export const ko: Texts = {
     notNumber: '한 줄에 숫자 하나씩 입력하세요.',
     remove: '제거',
     show: '보기',
-    shownOnce: '비밀 키를 지금 복사하세요. 다시 표시되지 않아요.',
     unset: '기본값',
   },
   words: {
@@ -241,18 +240,8 @@ export const ko: Texts = {
       },
     },
     delete: '모든 데이터가 삭제되고 연결이 끊겨요. 되돌릴 수 없어요.',
-  },
-  storeKeys: {
-    title: '액세스 키',
-    intro: '클라이언트는 스토어 이름을 사용자로, 비밀 키를 비밀번호로 써요.',
-    none: '아직 액세스 키가 없어요.',
-    ports: (addresses) => `Redis 접속 주소: ${addresses}`,
+    ports: (addresses) => `Redis 접속 주소: ${addresses}. 스토어 이름을 사용자로, 키를 비밀번호로 써요.`,
     noPorts: 'Redis 포트가 꺼져 있어요. 설정의 [stores]에 listen을 지정하세요.',
-    columns: { label: '용도', access: '권한', created: '만든 날짜' },
-    reads: '읽기 전용',
-    writes: '읽기와 쓰기',
-    create: { label: '새 액세스 키', submit: '만들기', fields: { label: ['용도'], is_read_only: ['읽기 전용'] } },
-    delete: '이 키의 연결은 몇 초 안에 끊겨요.',
   },
   flags: {
     intro: '배포 없이 일부 또는 모든 사용자에게 기능을 켜요. 프로그램은 OpenFeature로 플래그를 읽어요.',
@@ -328,21 +317,6 @@ export const ko: Texts = {
       fields: { tag: ['태그', 'Cache-Tag 또는 Surrogate-Key 헤더의 값이에요.'] },
     },
     all: { label: '모두 비우기', text: '캐시가 다시 찰 때까지 모든 요청이 원본 서버로 가요.' },
-  },
-  apiKeys: {
-    intro: '클라이언트가 리버스 프록시 경로와 플래그 조회에 쓰는 키예요. 운영자 키는 접근 메뉴에 있어요.',
-    none: '아직 API 키가 없어요.',
-    columns: { name: '이름', scopes: '범위', expires: '만료' },
-    create: {
-      label: '새 API 키',
-      submit: '만들기',
-      fields: {
-        name: NAME,
-        scopes: ['범위', '경로가 요구하는 범위를 한 줄에 하나씩 입력하세요.'],
-        expires_at: ['만료', '비워 두면 만료되지 않아요.'],
-      },
-    },
-    delete: '1초 안에 모든 노드가 이 키를 거부해요.',
   },
   broadcasts: {
     title: '공지',

@@ -1,4 +1,5 @@
 // The keyring: lists and revokes keys.
+import { useRef } from 'preact/hooks';
 import { call } from '../../../api/client';
 import { Empty } from '../../../parts/Empty';
 import { dateAndTime } from '../../../texts';
@@ -9,12 +10,16 @@ import { identity } from '../session';
 import { Table } from '../Table';
 import { Gaps, useTitle } from '../telemetry/parts';
 import { texts } from '../texts';
-import { useWatched } from '../watched';
+import { readPages, useWatched } from '../watched';
 import { NewKey } from './NewKey';
 import '../../../style/gateway.css';
 import '../../../style/access.css';
 
 const COLUMNS = ['name', 'scopes', 'expires', 'lastUsed', 'actions'] as const;
+const PAGE = 100;
+
+const readPage = (cursor: string | null) =>
+  call('get', '/v2/operator/keys', { ...polling(), query: { limit: PAGE, ...(cursor && { cursor }) } });
 
 const Expiry = ({ at }: { at: string }) =>
   Date.parse(at) > Date.now() ? (
@@ -26,29 +31,34 @@ const Expiry = ({ at }: { at: string }) =>
 export const Keys = () => {
   const said = texts.value.access;
   useTitle(texts.value.keysPage);
-  const { value, error, again } = useWatched('keys', () => call('get', '/v2/operator/keys', polling()));
+  const pageCount = useRef(1);
+  const { value, error, again } = useWatched('keys', () => readPages(pageCount.current, readPage));
+  const more = () => {
+    pageCount.current += 1;
+    void again();
+  };
+  const keys = value.value?.flatMap((it) => it.items);
   const mayChange = identity.value?.scopes.includes('all');
   const dependents = (creator: string): string[] =>
-    (value.value?.items ?? []).filter((it) => it.created_by === creator).flatMap((it) => [it.name, ...dependents(it.id)]);
+    (keys ?? []).filter((it) => it.created_by === creator).flatMap((it) => [it.name, ...dependents(it.id)]);
   const warning = (id: string) => {
     const [names, text] = [dependents(id).join(', '), id === identity.value?.id ? said.revokeOwnText : said.revokeText];
     return names ? `${text} ${said.revokedWith(names)}` : text;
   };
-  const rows = value.value?.items.map(({ id, name, ...it }) => ({
+  const rows = keys?.map(({ id, name, ...it }) => ({
     key: id,
     name: (
       <>
         <a href={`/console/audit?who=${id}`}>
           <bdi>{name || id}</bdi>
         </a>
-        {it.kind !== 'keyring' && <span class="paused">{said.kinds[it.kind]}</span>}
         <small>{id}</small>
       </>
     ),
     scopes: it.scopes.join(', '),
     expires: it.expires_at ? <Expiry at={it.expires_at} /> : said.never,
     lastUsed: it.last_used_at ? dateAndTime(it.last_used_at) : '–',
-    actions: mayChange && it.kind !== 'setting' && it.kind !== 'capture_key' && (
+    actions: mayChange && (
       <Act
         isDanger
         about={name}
@@ -73,6 +83,11 @@ export const Keys = () => {
         </Empty>
       )}
       <Table columns={COLUMNS} rows={rows} titles={said.columns} numeric={[]} />
+      {value.value?.at(-1)?.next && (
+        <button class="button" onClick={more}>
+          {texts.value.jobs.more}
+        </button>
+      )}
     </div>
   );
 };

@@ -16,7 +16,7 @@ const DAY_MS = 86_400_000;
 /** A name with capitals, such as stores:STORE, is a pattern to fill in. */
 const isPattern = (scope: string) => /[A-Z]/.test(scope);
 
-const Scopes = () => {
+const Scopes = ({ initial }: { initial: string }) => {
   const said = texts.value.access;
   const { value, error } = useWatched('scopes', () => call('get', '/v2/operator/scopes', polling()));
   const names = value.value?.items.map((it) => it.name) ?? [];
@@ -32,13 +32,13 @@ const Scopes = () => {
     <fieldset>
       <legend>{said.columns.scopes}</legend>
       {Object.keys(said.general).map(box)}
-      <details>
+      <details open={!!initial}>
         <summary>{said.systems}</summary>
         <Alert error={error.value} />
         <div class="systems">{names.filter((it) => !isPattern(it) && !said.general[it]).map(box)}</div>
         <label class="field">
           {said.otherScopes}
-          <input name="scope" autocomplete="off" autocapitalize="none" spellcheck={false} />
+          <input name="scope" defaultValue={initial} autocomplete="off" autocapitalize="none" spellcheck={false} />
           <small>{names.filter(isPattern).join(', ')}</small>
         </label>
       </details>
@@ -46,7 +46,9 @@ const Scopes = () => {
   );
 };
 
-const Form = ({ onSecret, onClose }: { onSecret: (secret: string) => void; onClose: () => void }) => {
+type FormProps = { scope: string; onSecret: (secret: string) => void; onClose: () => void };
+
+const Form = ({ scope, onSecret, onClose }: FormProps) => {
   const said = texts.value.access;
   const { isBusy, error, run } = useWork();
   const create = (event: SubmitEvent) => {
@@ -67,7 +69,7 @@ const Form = ({ onSecret, onClose }: { onSecret: (secret: string) => void; onClo
         <input name="name" required pattern={NAME} autocomplete="off" autocapitalize="none" spellcheck={false} />
         <small>{said.nameHint}</small>
       </label>
-      <Scopes />
+      <Scopes initial={scope} />
       <label class="field">
         {said.days}
         <input name="days" type="number" min={1} max={36_500} placeholder={said.never} />
@@ -85,23 +87,28 @@ const Form = ({ onSecret, onClose }: { onSecret: (secret: string) => void; onClo
   );
 };
 
+/** Other pages link to `?scope=SCOPE`, which opens the dialog with that scope. */
 export const NewKey = ({ onCreated }: { onCreated: () => unknown }) => {
   const said = texts.value.access;
-  const [isOpen, setOpen] = useState(false);
+  const [scope, setScope] = useState(new URLSearchParams(location.search).get('scope'));
   const [secret, setSecret] = useState('');
+  const close = () => {
+    history.replaceState(history.state, '', location.pathname);
+    setScope(null);
+  };
   const show = (created: string) => {
-    setOpen(false);
+    close();
     setSecret(created);
     onCreated();
   };
   return (
     <>
-      <button class="button" aria-haspopup="dialog" onClick={() => setOpen(true)}>
+      <button class="button" aria-haspopup="dialog" onClick={() => setScope('')}>
         {said.newKey}
       </button>
-      {isOpen && (
-        <Dialog title={said.newKey} onClose={() => setOpen(false)}>
-          <Form onSecret={show} onClose={() => setOpen(false)} />
+      {scope !== null && (
+        <Dialog title={said.newKey} onClose={close}>
+          <Form scope={scope} onSecret={show} onClose={close} />
         </Dialog>
       )}
       {secret && (

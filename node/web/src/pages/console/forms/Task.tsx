@@ -155,7 +155,7 @@ export const Why = ({ error }: { error: unknown }) => (
   </p>
 );
 
-export const Secret = ({ of, text = texts.value.form.shownOnce }: { of: string; text?: string }) => (
+export const Secret = ({ of, text }: { of: string; text: string }) => (
   <>
     <p>{text}</p>
     <div class="form-secret">

@@ -1,13 +1,13 @@
-// Key-value stores: what each holds, its memory, and its access keys.
+// Key-value stores: what each holds, its memory, and where clients connect.
 import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
 import { bytes, hitRate, number } from '../format';
 import { List, Page } from '../forms/List';
-import { Delete, Edit, Secret, Task } from '../forms/Task';
+import { Delete, Edit, Task } from '../forms/Task';
 import { polling } from '../gateway/parts';
 import { texts as common } from '../texts';
 import { useWatched } from '../watched';
-import { texts, time } from './texts';
+import { texts } from './texts';
 
 type Usage = Schemas['StoreUsage'];
 
@@ -36,16 +36,18 @@ function rowOf(it: Schemas['StoreView']) {
 
 export const Stores = () => {
   const said = texts.value.stores;
+  const ports = useWatched('ports', () => call('get', '/v2/operator/store-ports', polling())).value.value?.ports;
   return (
     <Page title={common.value.storesPage}>
+      {ports && <p>{ports.length ? said.ports(ports.map((it) => it.address).join(', ')) : said.noPorts}</p>}
       <List
         said={said}
         read={(it) => call('get', '/v2/stores', it)}
         row={rowOf}
         actions={({ store, ...it }) => (
           <>
-            <a class="button" href={`/console/stores/${store}`}>
-              {texts.value.storeKeys.title}
+            <a class="button" href={`/console/keys?scope=stores:${store}`}>
+              {common.value.access.newKey}
               <span class="unseen"> {store}</span>
             </a>
             {it.durability === 'volatile' && (
@@ -66,42 +68,6 @@ export const Stores = () => {
           said={said.create}
           look="primary"
           omitted={(it) => (it['durability'] === 'volatile' ? [] : ['eviction', 'memory_bytes_max'])}
-        />
-      </List>
-    </Page>
-  );
-};
-
-export const StoreKeys = ({ store }: { store: string }) => {
-  const said = texts.value.storeKeys;
-  const ports = useWatched('ports', () => call('get', '/v2/operator/store-ports', polling())).value.value?.ports;
-  return (
-    <Page title={store} back={['/console/stores', common.value.storesPage]}>
-      {ports && <p>{ports.length ? said.ports(ports.map((it) => it.address).join(', ')) : said.noPorts}</p>}
-      <List
-        said={said}
-        read={(it) => call('get', '/v2/stores/{store}/access-keys', { ...it, path: { store } })}
-        row={(it) => ({
-          key: it.id,
-          label: it.label || it.id,
-          access: it.is_read_only ? said.reads : said.writes,
-          created: time(it.created_at),
-        })}
-        actions={({ id, label }) => (
-          <Delete
-            route="delete /stores/{store}/access-keys/{id}"
-            about={label || id}
-            fixed={{ store, id }}
-            text={said.delete}
-          />
-        )}
-      >
-        <Task<{ secret: string }>
-          route="post /stores/{store}/access-keys"
-          said={said.create}
-          look="primary"
-          fixed={{ store }}
-          result={(it) => <Secret of={it.secret} />}
         />
       </List>
     </Page>

@@ -1,11 +1,11 @@
-// What decides how requests are served: feature flags, rate limits, the edge cache, and API keys.
+// What decides how requests are served: feature flags, rate limits and the edge cache.
 import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
 import { CacheCards } from '../Cards';
 import { number } from '../format';
 import { List, Page } from '../forms/List';
 import type { Values } from '../forms/shape';
-import { Delete, Edit, Secret, Task } from '../forms/Task';
+import { Delete, Edit, Task } from '../forms/Task';
 import { status } from '../session';
 import { texts as common } from '../texts';
 import { texts, time, word } from './texts';
@@ -123,38 +123,6 @@ export const Cache = () => {
         <Task route="post /operator/purges" said={said.url} />
         <Task route="post /operator/purges" said={said.tag} />
         <Task route="post /operator/purges" said={said.all} fixed={{ all: true }} look="danger" />
-      </List>
-    </Page>
-  );
-};
-
-export const ApiKeys = () => {
-  const said = texts.value.apiKeys;
-  return (
-    <Page title={common.value.apiKeysPage}>
-      <List
-        said={said}
-        read={(it) => call('get', '/v2/operator/api-keys', it)}
-        row={(it) => ({
-          key: it.id,
-          name: (
-            <>
-              {it.name} <small>{it.id}</small>
-            </>
-          ),
-          scopes: it.scopes.join(', ') || '–',
-          expires: time(it.expires_at),
-        })}
-        actions={({ id, name }) => (
-          <Delete route="delete /operator/api-keys/{id}" about={name} fixed={{ id }} text={said.delete} />
-        )}
-      >
-        <Task<{ secret: string }>
-          route="post /operator/api-keys"
-          said={said.create}
-          look="primary"
-          result={(it) => <Secret of={it.secret} />}
-        />
       </List>
     </Page>
   );

@@ -39,16 +39,7 @@ const SetUp = ({ onDone }: { onDone: () => Promise<void> }) => {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
     void run(async () => {
-      const capture_keys = String(form.get('keys'))
-        .split(/[\s,]+/)
-        .filter(Boolean);
-      const body = {
-        bucket: String(form.get('bucket')),
-        capture_keys,
-        kept_days: 400,
-        snapshot_days: 7,
-        load_seconds: 60,
-      };
+      const body = { bucket: String(form.get('bucket')), kept_days: 400, snapshot_days: 7, load_seconds: 60 };
       await call('put', '/v2/operator/warehouse', { ...asOperator(), body });
       await onDone();
     });
@@ -56,14 +47,10 @@ const SetUp = ({ onDone }: { onDone: () => Promise<void> }) => {
   return (
     <form class="json-editor" onSubmit={submit}>
       <p>{said.off}</p>
-      <div class="fields">
-        {(['bucket', 'keys'] as const).map((it) => (
-          <label key={it} class="field">
-            {said[it]}
-            <input name={it} required={it !== 'keys'} autocapitalize="none" spellcheck={false} />
-          </label>
-        ))}
-      </div>
+      <label class="field">
+        {said.bucket}
+        <input name="bucket" required autocapitalize="none" spellcheck={false} />
+      </label>
       <Why error={error.value} />
       <div class="acts">
         <button type="submit" class="button primary" disabled={isBusy.value}>
@@ -204,6 +191,9 @@ export const Reports = () => {
           <Editor onRows={show} />
           {shown && <Result {...shown} />}
           <TimeZone />
+          <p>
+            <a href="/console/keys?scope=capture">{said.newKey}</a>
+          </p>
         </>
       )}
     </div>
