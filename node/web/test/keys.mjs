@@ -38,7 +38,7 @@ await operator.fill('dialog [name=days]', '30');
 await press(operator, 'Create');
 const secret = await operator.textContent('dialog pre');
 await press(operator, 'Close');
-await operator.waitForSelector('th:has-text("<b>workers</b>")');
+await operator.waitForSelector('th:has-text("workers")');
 const scopes = await operator.textContent('tr:has-text("auditor") [data-title=Scopes]');
 await measure(operator);
 
