@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use entity::digest::sha256;
-use entity::operation::{Done, NO_ACCOUNT, Request, Step};
+use entity::operation::{Done, NO_ACCOUNT, NOT_FINALIZED, Request, Step};
 use entity::registry::{Outcome, Ran, Registry};
 use entity::route::{INVALID_INPUT, Input, NOT_FOUND};
 use entity::service::registry;
@@ -82,7 +82,7 @@ pub(crate) struct World {
     requests: u128,
     /// The seed of the random numbers of each command.
     pub(crate) entropy: u64,
-    /// The release whose layouts are written.
+    /// The release whose layouts are written, and whose commands are supported.
     pub(crate) finalized: Release,
     /// Whether time passes without a message getting through.
     pub(crate) is_stuck: bool,
@@ -165,7 +165,7 @@ impl World {
     ) -> T {
         let mut done = Vec::new();
         loop {
-            let mut cx = Operating::new(caller, &done);
+            let mut cx = Operating::new(caller, &done).with_release(self.finalized);
             if let Ok(reply) = operation(&mut cx) {
                 return reply;
             }
@@ -289,7 +289,7 @@ impl World {
         let input = Input { path: parts, fields };
         let mut done = Vec::new();
         loop {
-            let mut cx = Operating::new(caller, &done);
+            let mut cx = Operating::new(caller, &done).with_release(self.finalized);
             match route.run(&input, &mut cx) {
                 Ok(reply) => {
                     self.send_gathered(cx);
@@ -298,7 +298,8 @@ impl World {
                 }
                 Err(Stop::Refused(Problem { class, .. })) => {
                     self.send_gathered(cx);
-                    let is_of_edge = [INVALID_INPUT, NOT_FOUND, NO_ACCOUNT].contains(&class);
+                    let is_of_edge =
+                        [INVALID_INPUT, NOT_FOUND, NO_ACCOUNT, NOT_FINALIZED].contains(&class);
                     assert!(
                         is_of_edge || route.problems.contains(&class),
                         "{class:?} is not stated"
@@ -348,6 +349,10 @@ impl World {
                 let answers =
                     requests.iter().map(|it| self.answer(&it.to, caller, it.tag, &it.body));
                 Done::Reached(answers.map(Some).collect())
+            }
+            Step::AskView(base::waiting::DELIVERY_VIEW, _) if !self.is_stuck => {
+                self.settle();
+                Done::Viewed(Some(true.encoded(Release::NEWEST)))
             }
             Step::AskView(..) => Done::Viewed(None),
             Step::Call(Request { to, tag, body }) => {

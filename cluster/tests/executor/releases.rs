@@ -1,4 +1,4 @@
-//! Messages and timers that need a release of the application which is not finalized.
+//! Commands, messages and timers that need a release which their shard does not write yet.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,6 +40,12 @@ struct Ring {}
 #[data]
 struct Wind {}
 
+#[entity::data(release = 5)]
+struct Knock {}
+
+#[data]
+struct IsFinalized {}
+
 #[actor("bell", key = u64)]
 impl Bell {
     #[command(1)]
@@ -57,6 +63,14 @@ impl Bell {
     fn wind(&mut self, _: Wind, cx: &mut Context<'_, Self>) {
         cx.wake_at(cx.now() + Duration::from_secs(1), &Ring {});
     }
+
+    #[command(4)]
+    fn knock(&mut self, _: Knock) {}
+
+    #[query(1)]
+    fn is_finalized(&self, _: IsFinalized, cx: &Context<'_, Self>) -> bool {
+        cx.release().is_finalized()
+    }
 }
 
 /// A program of release 2, in a cluster of release 1.
@@ -73,6 +87,22 @@ fn activate(world: &mut World, release: u16) {
     world.release = Release::NEWEST.with_application(release);
     world.crash(0);
     world.settle();
+}
+
+#[test]
+fn a_new_command_tells_its_shard_that_the_cluster_is_finalized() {
+    let mut world = upgrading();
+    world.release = Release::OLDEST.with_application(1);
+    world.crash(0);
+    world.settle();
+    assert_eq!(world.ask(&1, &IsFinalized {}), Ok(Ok(false)));
+    assert_eq!(world.call(&1, &Knock {}), Ok(Ok(())));
+    assert_eq!(world.ask(&1, &IsFinalized {}), Ok(Ok(true)));
+    assert_eq!(
+        world.call(&2, &Ring {}),
+        Err(Failure::Malformed),
+        "the application's release stays"
+    );
 }
 
 #[test]

@@ -29,12 +29,18 @@ const MECHANISM: [&str; 10] = [
 const APPLICATIONS: [&str; 3] =
     ["actors/examples/", "docs/application-releases.md", "docs/first-actor.md"];
 
+/// What defines the questions for the release, and the simulation that waits for an answer.
+const NO_FORKS: [&str; 2] = [DEFINITION, "simulations/"];
+
 /// The file of a service that has its earlier stored layouts.
 const OLD_LAYOUTS: &str = "old_layouts.rs";
 
 /// What may speak of old versions, besides [`OLD_LAYOUTS`]. Measured figures name the version that was measured.
 const HISTORY: [&str; 4] =
     ["CHANGELOG.md", "docs/benchmarks.md", "docs/upgrade.md", "node/workers/migrations/"];
+
+/// Most places that ask for the release. Each is a path that few tests take, and that the next release has to delete.
+const FORKS_MAX: usize = 30;
 
 /// Finds numbers of releases in code, and constants that name one.
 pub fn release_constants(file: &File) -> Vec<Fault> {
@@ -77,14 +83,30 @@ pub fn release_comparisons(file: &File) -> Vec<Fault> {
     found.map(|it| Fault::new(&file.path, it[1].0, "release-comparison", message)).collect()
 }
 
-/// Finds layouts of roost that can still be written for a release before the previous one.
+/// Finds all places that ask for the release, if there are more than [`FORKS_MAX`].
+pub fn forks(files: &[File]) -> Vec<Fault> {
+    let message = format!(
+        "more than {FORKS_MAX} places ask for the release; mark what is new with `#[data(release = N)]`"
+    );
+    let mut faults = Vec::new();
+    for file in files.iter().filter(|it| !is_in(it, &APPLICATIONS) && !is_in(it, &NO_FORKS)) {
+        let code = shipped(file);
+        let calls = code.windows(3).filter(|it| !it[0].is("fn") && it[2].is("("));
+        let found = calls.filter(|it| it[1].is("is_finalized") || it[1].is("if_supported"));
+        faults.extend(found.map(|it| Fault::new(&file.path, it[1].line, "fork", &message)));
+    }
+    if faults.len() > FORKS_MAX { faults } else { Vec::new() }
+}
+
+/// Finds marks of what was new in an earlier release of roost, and layouts that can still be written for one.
 pub fn downgrades(files: &[File]) -> Vec<Fault> {
     let (newest, mut faults) = (newest(files), Vec::new());
-    let message = "only a layout of the newest release has `release` and `down`; implement `From`";
+    let message =
+        "only the newest release is named: remove `release`, and convert a layout through `From`";
     for file in files.iter().filter(|it| !is_in(it, &APPLICATIONS)) {
         let code = shipped(file);
-        let given =
-            code.windows(4).filter(|it| it[0].is(",") && it[1].is("release") && it[2].is("="));
+        let arguments = code.windows(4).filter(|it| it[0].is("(") || it[0].is(","));
+        let given = arguments.filter(|it| it[1].is("release") && it[2].is("="));
         let old = given.filter(|it| number(it[3]).is_some_and(|it| it != newest));
         faults.extend(old.map(|it| Fault::new(&file.path, it[1].line, "downgrade", message)));
     }
@@ -249,10 +271,27 @@ mod tests {
     }
 
     #[test]
+    fn forks_are_limited() {
+        let allowed = "release.is_finalized();".repeat(FORKS_MAX);
+        for (path, more, expected) in [
+            ("a.rs", "cx.if_supported(f)", FORKS_MAX + 1),
+            ("a.rs", "fn is_finalized(is_finalized: bool) {} // cx.if_supported(f)", 0),
+            ("a/tests/a.rs", "cx.if_supported(f)", 0),
+            ("actors/examples/a.rs", "cx.if_supported(f)", 0),
+        ] {
+            assert_eq!(
+                count(forks, 5, path, &format!("{allowed} {more}")),
+                expected,
+                "{path}: {more}"
+            );
+        }
+    }
+
+    #[test]
     fn downgrades_are_found() {
-        let text = "#[data(version = 2, release = 5, previous = PostV1)]";
+        let text = "#[data(version = 2, release = 5, previous = PostV1)] #[data(release = 5)]";
         for (newest, path, expected) in
-            [(5, "a.rs", 0), (6, "a.rs", 1), (6, "actors/examples/a.rs", 0), (6, "a/tests/a.rs", 0)]
+            [(5, "a.rs", 0), (6, "a.rs", 2), (6, "actors/examples/a.rs", 0), (6, "a/tests/a.rs", 0)]
         {
             assert_eq!(count(downgrades, newest, path, text), expected, "{newest} {path}");
         }

@@ -42,7 +42,7 @@ const OF_FILE: [OfFile; 26] = [
 ];
 
 /// Checks of all files together.
-const OF_TREE: [OfTree; 15] = [
+const OF_TREE: [OfTree; 16] = [
     closure::growth,
     layers::edges,
     layers::insides,
@@ -50,6 +50,7 @@ const OF_TREE: [OfTree; 15] = [
     prose::unlinked_pages,
     quotes::quotations,
     releases::downgrades,
+    releases::forks,
     releases::old_layout_uses,
     releases::old_versions,
     services::incomplete_services,

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use actors::accounts::api::{ListSessions, UserId};
+use cluster::request::Failure;
 use cluster::slots::{META, SLOTS};
 use cluster::storage::{Class, class_of};
 use entity::transaction::{Order, Range};
-use entity::{Key, Method, Operating, Operation, ProblemClass, Route, Service, Stop, data};
-use rig::{Answer, Ask, Count, Rig, ask, quick, rig};
+use entity::{Id, Key, Method, Operating, Operation, ProblemClass, Route, Service, Stop, data};
+use rig::{Answer, Ask, Count, Reset, Rig, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::until;
 
@@ -180,6 +181,15 @@ async fn a_replaced_token_cannot_guess_the_key_to_its_successor() {
         .await;
         assert_eq!(rig.send(refresh).await.status, expected, "{key}");
     }
+}
+
+#[tokio::test]
+async fn a_new_command_is_not_sent_until_the_cluster_is_finalized() {
+    let rig = Rig::of_previous_release(&quick()).await;
+    let reset = || runtime::calls::call(&rig.client, &Id::MIN, &Reset {});
+    assert_eq!(reset().await, Err(Failure::Malformed));
+    finalize(&rig).await;
+    assert_eq!(reset().await, Ok(Ok(())));
 }
 
 #[tokio::test]

@@ -66,7 +66,7 @@ pub(crate) async fn verify(
 pub(crate) async fn lost_ends(archive: &Archive) -> Result<Vec<Object>, Problem> {
     // An end is noted after its manifest is written, and forgotten before that is removed.
     let (ends, chains) = (archive.ends().await?, archive.chains().await?);
-    let (still_noted, newest) = (archive.ends().await?, ends.keys().next_back());
+    let (still_noted, newest) = (archive.ends().await?, ends.keys().chain(chains.keys()).max());
     let lost = ends.iter().filter(|(from, until)| {
         still_noted.contains_key(from)
             && chains.get(from).map_or(Some(*from) == newest, |it| !it.contains(until))

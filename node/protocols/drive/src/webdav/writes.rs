@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use cluster::request::Failure;
 use drive::drive::api::{
     Change, ChangeGuarded, Changed, DeleteGuarded, DriveEntry, DriveError, DrivePath, Expected,
 };
@@ -89,9 +90,9 @@ impl Dav {
         if self.entry()?.file.is_none() {
             self.depth(&["infinity"])?;
         }
-        // A leader of the previous release lacks `DeleteGuarded`.
-        if !self.request.gateway.client.router().roster().release().is_finalized() {
-            return self.change(Change::Delete).await.map(written);
+        match self.change(Change::Delete).await {
+            Err(it) if it.class == Failure::StorageFull.class() => {}
+            deleted => return deleted.map(written),
         }
         let Self { session, path, expected, tokens, .. } = &self;
         let (path, expected, tokens) = (path.clone(), expected.clone(), tokens.clone());

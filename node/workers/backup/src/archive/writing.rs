@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use blob_store::{BlobName, ByteStream};
 use boot::secret::Secret;
 use bytes::Bytes;
-use entity::{Id, Problem, Release, Time};
+use entity::{Id, Problem, Time};
 use object_store::ObjectStoreExt;
 use object_store::path::Path;
 use serde::Serialize;
@@ -180,12 +180,9 @@ impl Archive {
         let stamp = self.put(&object.path(), json(&stored)).await?;
         own.insert(object, Some(stamp));
         objects.extend(own);
-        // Retention of release 4 would remove chains that are noted here.
-        if Release(stored.release).is_finalized() {
-            let mut ends = self.ends().await?;
-            ends.insert(from, until);
-            self.put_ends(ends).await?;
-        }
+        let mut ends = self.ends().await?;
+        ends.insert(from, until);
+        self.put_ends(ends).await?;
         Ok(objects)
     }
 
