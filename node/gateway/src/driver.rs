@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::outcome::after_change;
+use base::waiting::DELIVERY_VIEW;
 use base::write_check;
 use boot::secret::Secret;
 use boot::world::SECRET_BYTES;
@@ -25,6 +26,7 @@ use runtime::reads::CaughtUp;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::batcher::CommandBatcher;
+use crate::delivery::await_delivery;
 use crate::idempotency::IdempotencyKey;
 use crate::idempotency_entity;
 use crate::in_place::{Begun, InPlace};
@@ -96,17 +98,19 @@ impl Driver {
         mut operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Problem> {
         let mut taken = Taken::default();
-        let mut release = self.release(drive.deadline).await.ok_or_else(late)?;
+        let is_upgraded = self.is_upgraded(drive.deadline).await.ok_or_else(late)?;
         if let Some(key) = &drive.key
-            && (key.has_token_ended || release.is_finalized())
+            && (key.has_token_ended || is_upgraded)
         {
             // Boxed: other requests need no room for it. A unique borrow, since the operation need not be `Sync`.
             match Box::pin(self.run_keyed(drive, key, &mut operation)).await {
                 Ok(reply) => return Ok(reply),
                 Err(Halt::Problem(problem)) => return Err(problem),
-                Err(Halt::NoCheckpoint) => (taken.is_repeat, release) = (true, Release::OLDEST),
+                Err(Halt::NoCheckpoint) => taken.is_repeat = true,
             }
         }
+        let release =
+            if is_upgraded && !taken.is_repeat { Release::NEWEST } else { Release::OLDEST };
         let (mut done, caught_up) = (Vec::new(), CaughtUp::default());
         while done.len() <= STEPS_MAX {
             let begun = {
@@ -153,15 +157,15 @@ impl Driver {
         Err(too_many_steps())
     }
 
-    /// The release of the cluster. A node that has just started waits until it knows it; none if that takes too long.
-    pub(crate) async fn release(&self, deadline: Instant) -> Option<Release> {
-        let roster = self.client.router().roster();
-        if roster.directory().is_some() {
-            return Some(roster.release());
+    /// Whether the cluster is finalized. A node that has just started waits until it knows; none if that takes too long.
+    pub(crate) async fn is_upgraded(&self, deadline: Instant) -> Option<bool> {
+        let router = self.client.router();
+        if router.roster().directory().is_none() {
+            let mut rosters = router.rosters();
+            let waiting = rosters.wait_for(|it| it.directory().is_some());
+            drop(Box::pin(timeout_at(deadline, waiting)).await.ok()?.ok()?);
         }
-        let mut rosters = self.client.router().rosters();
-        let waiting = rosters.wait_for(|it| it.directory().is_some());
-        Some(Box::pin(timeout_at(deadline, waiting)).await.ok()?.ok()?.release())
+        Some(router.roster().release().is_finalized())
     }
 
     /// Takes one step of a request without a key.
@@ -268,6 +272,9 @@ impl Driver {
             Step::AskView(write_check::VIEW, draft) => {
                 let key = drive.key.as_ref().filter(|_| taken.names == 0);
                 Box::pin(self.check_write(&draft, &drive.caller, key, drive.deadline)).await?
+            }
+            Step::AskView(DELIVERY_VIEW, question) => {
+                Done::Viewed(Box::pin(await_delivery(self.client_for(drive), &question)).await)
             }
             Step::AskView(view, question) => {
                 let (me, rpc) = (self.client.router().peers().me(), self.client.node().rpc());

@@ -63,8 +63,8 @@ impl Replay {
             )
         };
         if let Some(sent) = sent_key(&head.headers)? {
-            let release = gateway.driver.release(Instant::now() + WAIT_MAX).await;
-            is_finalized = release.ok_or_else(unknown)?.is_finalized();
+            let deadline = Instant::now() + WAIT_MAX;
+            is_finalized = gateway.driver.is_upgraded(deadline).await.ok_or_else(unknown)?;
             let fingerprint = fingerprint(&head.method, &head.uri, body);
             key = Some(sent.of(&gateway.driver, &caller, fingerprint).await?.held_by(pass));
         }

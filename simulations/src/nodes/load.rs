@@ -137,6 +137,12 @@ impl World {
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
             };
+            let (registry, release) =
+                (client.node().registry(), client.router().roster().release());
+            if registry.is_unsupported(release, call.to.kind, call.tag, !call.is_command) {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+                continue;
+            }
             let answer = attempt(&client, call, key.cloned()).await;
             if let (Answer::Outcome(_), Some(key)) = (&answer, key) {
                 self.answered(call, key);

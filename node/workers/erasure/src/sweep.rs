@@ -200,7 +200,7 @@ impl<'a> Sweep<'a> {
         })
     }
 
-    /// The calls are in the memory of the nodes, so one that is down has none. Those of release 4 lack the service.
+    /// The calls are in the memory of the nodes, so one that is down has none.
     async fn forget_calls(&self) -> Result<(), Problem> {
         let (node, accounts) = (self.client.node(), self.accounts.users.iter().copied());
         let all: Vec<_> =
@@ -209,13 +209,18 @@ impl<'a> Sweep<'a> {
             let json = Bytes::from(serde_json::to_vec(some).expect("it is plain data"));
             let answers = node.rpc().ask_all(FORGET_CALLS, |_| json.clone(), FORGET_TIMEOUT).await;
             if answers.iter().any(|(id, it)| it.is_none() && node.silence(*id).is_none())
-                && self.client.router().roster().release().is_finalized()
+                && all_nodes_erase_texts(self.client)
             {
                 return Err(NODE_SILENT.because("A node has not forgotten its calls of functions."));
             }
         }
         Ok(())
     }
+}
+
+/// Nodes of the previous release neither remove the payloads of single texts nor forget calls.
+pub(crate) fn all_nodes_erase_texts(client: &Client) -> bool {
+    client.router().roster().release().is_finalized()
 }
 
 /// The events of an application stay: one may be a payment that no consumer has seen yet.

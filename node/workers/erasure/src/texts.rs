@@ -15,7 +15,7 @@ use runtime::led;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::sweep::{DeletedTexts, Sweep, own_events};
+use crate::sweep::{DeletedTexts, Sweep, all_nodes_erase_texts, own_events};
 
 /// Poll interval for deletions.
 const PERIOD: Duration = Duration::from_secs(3);
@@ -54,7 +54,7 @@ pub(crate) async fn erase(client: Client) {
     loop {
         context.tick(PERIOD).await;
         let is_leader = led::shards(&client).contains(&ShardId(0));
-        if !is_leader || !client.router().roster().release().is_finalized() {
+        if !is_leader || !all_nodes_erase_texts(&client) {
             continue;
         }
         let began = Instant::now();
