@@ -12,11 +12,10 @@ use crate::prose::prose;
 const DEFINITION: &str = "cluster/entity/";
 
 /// What raises the release, follows it, and refuses nodes, folders and backups of a release that does not fit.
-const MECHANISM: [&str; 10] = [
+const MECHANISM: [&str; 9] = [
     DEFINITION,
     "cluster/runtime/src/floor.rs",
     "cluster/runtime/src/leadership.rs",
-    "cluster/runtime/src/led/task.rs",
     "cluster/runtime/src/node.rs",
     "cluster/src/meta/",
     "node/boot/",
