@@ -11,7 +11,7 @@ use entity::{Command, Id, Never, Permission, ProblemClass, Query, Time, data, re
 
 use crate::credentials::{FindLocked, ListLockedCredentials, Reseal};
 use crate::events::{EraseEvents, ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
-use crate::executor::HandlerFault;
+use crate::executor::{HandlerFault, TrackMessages};
 use crate::inspect::FindDeadLetters;
 use crate::slots::ShardId;
 use crate::stream::{Positions, ReadStream};
@@ -49,6 +49,7 @@ impl Kind for Shards {
         FindLocked,
         FindDeadLetters,
         ListPendingWork,
+        TrackMessages,
     );
 }
 

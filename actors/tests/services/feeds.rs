@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use actors::accounts::api::{Open, PasswordHash, UserId};
 use actors::feeds::api::{
-    BODY_DELIVERED_MAX, Backlog, DeliverEdit, FanOutId, FeedId, ITEMS_MAX, Page, PulledAuthors,
-    Spread, SpreadError, TASKS_MAX,
+    BODY_DELIVERED_MAX, Backlog, DeliverEdit, FanOutId, FeedId, ITEMS_MAX, Newest, Page, Spread,
+    SpreadError, TASKS_MAX,
 };
 use actors::follows::api::{Counts, FOLLOWING_MAX, Follow, FollowError, FollowerId, Unfollow};
 use actors::page::PageLimit;
@@ -297,8 +297,11 @@ fn pulled_authors_are_announced_in_any_order() {
         }
         publish(&mut world, 2);
         world.settle();
-        let authors = world.ask(&FeedId(user(1)), &PulledAuthors {}).expect("it never refuses");
-        assert_eq!(authors.authors == [user(2)], follows, "seed {seed}");
+        let newest = Newest { before: PostId::MAX, item: None, limit: PageLimit::MAX };
+        let Ok(page) = world.ask(&FeedId(user(1)), &newest);
+        // Only a source that is pulled has no end.
+        let is_pulled = page.sources.authors == [user(2)] && page.ends.is_empty();
+        assert_eq!(is_pulled, follows, "seed {seed}");
         assert_eq!(world.dead_letters, 0, "seed {seed}");
     }
 }
@@ -440,7 +443,7 @@ fn posts_are_found_under_their_author() {
 }
 
 #[test]
-fn a_post_is_found_with_its_author_however_far_the_index_lags() {
+fn an_acknowledged_post_is_never_unknown_however_far_the_index_lags() {
     let world = &mut world(0, 1..3);
     let (author, other) = (Caller::Account(Id(1)), Caller::Account(Id(2)));
     world.is_stuck = true;
@@ -452,6 +455,15 @@ fn a_post_is_found_with_its_author_however_far_the_index_lags() {
         assert_eq!(read.expect("it is acknowledged")["body"], "a");
     }
     assert_eq!(world.request(&other, &format!("GET {path}"), &by(2)), Err((404, "post_unknown")));
+
+    let read = |world: &mut World| world.request(&other, &format!("GET {path}"), "{}");
+    world.now = world.now + Duration::from_secs(30);
+    assert_eq!(read(world), Err((503, "messages_undelivered")));
+    world.is_stuck = false;
+    assert_eq!(read(world).expect("the entry arrives")["body"], "a");
+    world.request(&author, &format!("DELETE {path}"), "{}").expect("her post");
+    world.settle();
+    assert_eq!(read(world), Err((404, "post_unknown")));
 }
 
 #[test]

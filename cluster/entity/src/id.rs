@@ -53,6 +53,11 @@ impl Id {
     pub fn time(self) -> Time {
         Time(u64::try_from(self.0 >> 64).expect("64 bits are left"))
     }
+
+    /// The shard that made it, if a handler did.
+    pub fn shard(self) -> u32 {
+        u32::try_from(self.0 >> 32 & u128::from(u32::MAX)).expect("32 bits are left")
+    }
 }
 
 impl fmt::Display for Id {

@@ -48,6 +48,10 @@ impl Mailboxes {
         self.lines.len()
     }
 
+    pub(super) fn contains(&self, key: &[u8]) -> bool {
+        self.lines.contains_key(key)
+    }
+
     pub(super) fn messages(&self) -> usize {
         self.lines.values().map(|it| 1 + it.rest.len()).sum()
     }

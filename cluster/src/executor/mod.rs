@@ -28,6 +28,7 @@
 //! - `split`: splits of shards; `control`: their messages; `walk`: their scan of the rows
 //! - `resealing`: sealing of stored credentials under the current key
 //! - `spans`: spans of sampled work
+//! - `tracking`: whether messages to a key are handled
 //! - `load`: request rate and hot entities
 //! - `replica`: queries to the rows of a replica, without an executor
 //! - `stored`: layouts of the executor's own rows
@@ -65,6 +66,7 @@ mod shard;
 mod spans;
 mod split;
 mod stored;
+mod tracking;
 mod turns;
 mod view;
 mod volatile;
@@ -82,4 +84,5 @@ pub use replica::Replica;
 pub use shard::Executor;
 pub(crate) use split::Routing;
 pub(crate) use stored::LinkIn;
+pub use tracking::{TrackMessages, Tracked};
 pub use workers::{DetachedRun, Finished, Workers};

@@ -14,6 +14,7 @@ use entity::{
 use super::inspect::find_dead_letters;
 use super::shard::Executor;
 use super::stored::{QuarantineState, decode};
+use super::tracking::TrackMessages;
 use super::view::{FetchedRows, Reader};
 use crate::credentials::{FindLocked, Reseal};
 use crate::envelope::{DeadLetter, Parcel};
@@ -72,6 +73,7 @@ pub(super) fn is_understood(request: &Request) -> bool {
             FindLocked::TAG,
             FindDeadLetters::TAG,
             ListPendingWork::TAG,
+            TrackMessages::TAG,
         ],
     };
     request.caller == Caller::Operator && known.contains(&request.tag)
@@ -175,6 +177,9 @@ impl Executor {
                 let ReadEvents { after } = read(&request.body)?;
                 let page = self.event_page(&self.reader(ledger, fetched), after)?;
                 Ok(outcome::<_, entity::Never>(&Ok(page)))
+            }
+            TrackMessages::TAG => {
+                Ok(outcome::<_, entity::Never>(&Ok(self.track(read(&request.body)?))))
             }
             ListConsumers::TAG => Ok(outcome::<_, entity::Never>(&Ok(self.events.consumers()))),
             ReadState::TAG => {

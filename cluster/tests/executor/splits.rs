@@ -1,5 +1,6 @@
 //! A split loses no write and no stored reply, and keeps messages in order.
 
+use cluster::executor::TrackMessages;
 use cluster::slots::Directory;
 
 use super::*;
@@ -54,6 +55,35 @@ fn messages_to_and_from_a_moved_entity_stay_in_order() {
             assert_eq!(world.ask(to, &LogOf).unwrap().unwrap().0, [(1, 2), (2, 4)]);
         });
     }
+}
+
+#[test]
+fn a_message_is_tracked_until_it_is_handled_also_if_it_is_forwarded() {
+    let (mut world, moved) = (World::new(2), moved());
+    let far = name(&world.name_in(OTHER.0, 0));
+    let track = |world: &mut World, shard| {
+        let query = TrackMessages { key: moved.to_bytes(), previous: None };
+        let tracked = world.ask(&shard, &query).unwrap().unwrap();
+        (tracked.is_done(), tracked.next)
+    };
+    world.broken_link = Some((OTHER, PARENT));
+    let forward = Forward { others: vec![moved.clone()], n: 2, wants_refusal: false };
+    world.call(&far, &forward).unwrap().unwrap();
+    world.pass(Duration::from_secs(5));
+    assert_eq!(track(&mut world, OTHER), (false, Some(PARENT)));
+
+    world.begin_split(PARENT);
+    world.end_split(PARENT);
+    world.broken_link = Some((PARENT, CHILD));
+    world.pass(Duration::from_secs(5));
+    assert_eq!(track(&mut world, PARENT), (false, Some(CHILD)));
+    assert_eq!(count(&mut world, &moved.0), 0);
+
+    world.broken_link = None;
+    world.pass(Duration::from_secs(1));
+    let all = [OTHER, PARENT, CHILD].map(|it| track(&mut world, it));
+    assert_eq!(all, [(true, Some(PARENT)), (true, Some(CHILD)), (true, None)]);
+    assert_eq!(count(&mut world, &moved.0), 2);
 }
 
 /// An entity that the split moves to the child.

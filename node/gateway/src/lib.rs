@@ -33,6 +33,7 @@
 //! | [`idempotency`], [`idempotency_entity`], [`replay`] | `Idempotency-Key`: repeats have no second effect |
 //! | `consistency` | session and eventual consistency, by headers |
 //! | [`driver`] | operation driver, step by step |
+//! | `delivery` | the driver's wait for messages between entities |
 //! | `keyed_run`, `checkpoint` | the driver under an `Idempotency-Key`: stores the steps, and replays them |
 //! | [`batcher`] | batching of mergeable commands, such as counted visits |
 //! | [`passwords`], [`signer`] | password hashing; signatures of addresses |
@@ -85,6 +86,7 @@ mod consistency;
 pub mod cookie;
 pub mod cors;
 mod delegation;
+mod delivery;
 pub mod driver;
 pub mod early_hints;
 pub mod endpoint;

@@ -3,8 +3,7 @@
 use base::accounts::api::{AccountProfile, Profile, ProfileError, UserId};
 use base::custom::Custom;
 use base::page::PageLimit;
-use base::released::call_new;
-use base::version::check_supported;
+use base::waiting::UNDELIVERED;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::route::present;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
@@ -126,7 +125,7 @@ impl Operation for GetPost {
     type Reply = PostCard;
 
     fn problems() -> Vec<ProblemClass> {
-        [FindAuthorError::PROBLEMS, BlockedError::PROBLEMS].concat()
+        [FindAuthorError::PROBLEMS, BlockedError::PROBLEMS, &[UNDELIVERED]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
@@ -145,7 +144,6 @@ impl Operation for UpdatePost {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
         let Self { post, body, warning, custom, visibility, if_match } = self.clone();
-        check_supported(if_match.as_deref(), cx)?;
         let author = UserId(cx.account()?);
         let own = check_editable(PostRef { author, post }, cx)?;
         check_write(WriteKind::PostEdit, self, cx)?;
@@ -158,7 +156,7 @@ impl Operation for UpdatePost {
             let answered = answered.and_then(Result::ok);
             let answered = answered.map(|it| Mention { user: it.user, handle: it.handle });
             let narrow = NarrowPost { change, visibility, answered };
-            call_new(&AuthorId(author), &narrow, PublishError::NotFinalized, cx)?
+            cx.call(&AuthorId(author), &narrow)??
         } else {
             cx.call(&AuthorId(author), &change)??
         };
