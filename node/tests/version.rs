@@ -14,6 +14,15 @@ fn the_program_prints_the_version_of_its_package() {
 }
 
 #[test]
+fn an_unknown_command_names_the_nearest_ones() {
+    for (word, nearest) in [("drain", "nodes drain"), ("sql", "warehouse"), ("statsu", "status")] {
+        let output = Command::new(env!("CARGO_BIN_EXE_roost")).arg(word).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains(&format!("'{nearest}'")), "{error}");
+    }
+}
+
+#[test]
 fn the_changelog_has_a_section_for_the_version() {
     let changelog = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../CHANGELOG.md"));
     let heading = format!("## {VERSION}");

@@ -5,6 +5,7 @@ use std::mem::take;
 use std::pin::Pin;
 use std::process::ExitCode;
 
+use clap::error::{ContextKind, ContextValue};
 use clap::{ArgMatches, Command, FromArgMatches, Subcommand};
 use clap_complete::{Shell, generate};
 use gateway::composition::{CompositionError, check_unique};
@@ -19,7 +20,7 @@ use server::commands::recover::Recover;
 use tokio::runtime::Runtime;
 
 use crate::App;
-use crate::grammar::tree::{Action, Tree};
+use crate::grammar::tree::{Action, Tree, missing_verb};
 use crate::help::ProgramName;
 
 const EXAMPLES: &str = "\
@@ -113,12 +114,19 @@ async fn dispatch_verb(
         Tree::new(root, &commands, needed, &verbs, program.services());
     let mut definition = ProgramName::of(&commands, &nouns).in_help(definition);
 
-    let (line, name) = (definition.get_matches_mut(), commands.get_name());
+    let line = definition.try_get_matches_from_mut(std::env::args_os()).unwrap_or_else(|error| {
+        let error = if is_named {
+            missing_verb(&definition).unwrap_or(error)
+        } else {
+            suggest_verbs(error, &definition)
+        };
+        error.exit()
+    });
     let (noun, given) = line.subcommand().expect("a command is required");
     if let Ok(Some(shell)) = given.try_get_one::<Shell>("SHELL") {
         // The generator panics on a closed output.
         let mut script = Vec::new();
-        generate(*shell, &mut definition, name, &mut script);
+        generate(*shell, &mut definition, commands.get_name(), &mut script);
         return Ok(io::stdout().write_all(&script)?);
     }
     let Some((verb, arguments)) = given.subcommand() else { refusal.exit() };
@@ -130,6 +138,27 @@ async fn dispatch_verb(
         }
         None => refusal.exit(),
     }
+}
+
+/// Suggests, for an unknown command, the verbs of that name. Failing those and similar names, it suggests the commands
+/// whose summary has the word.
+fn suggest_verbs(mut error: clap::Error, program: &Command) -> clap::Error {
+    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else {
+        return error;
+    };
+    let nouns = program.get_subcommands().filter(|it| it.find_subcommand(word).is_some());
+    let mut lines: Vec<_> = nouns.map(|it| format!("{} {word}", it.get_name())).collect();
+    if lines.is_empty() && error.get(ContextKind::SuggestedSubcommand).is_none() {
+        let mentions = |command: &&Command| {
+            let summary = command.get_about().map_or_default(ToString::to_string);
+            summary.split([' ', ',', ';']).any(|it| it.eq_ignore_ascii_case(word))
+        };
+        lines.extend(program.get_subcommands().filter(mentions).map(|it| it.get_name().to_owned()));
+    }
+    if !lines.is_empty() {
+        error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(lines));
+    }
+    error
 }
 
 async fn dispatch(app: App, plugins: Contents, line: ArgMatches) -> Result<(), BoxError> {

@@ -20,6 +20,8 @@ pub const TWO_NODES: &str = "Two nodes lose nothing, but stop while either is aw
 
 const PAUSED: &str = "The cluster is paused: schedules, queues, functions and crawls wait. `roost resume` ends that.";
 
+const FINALIZE_DUE: &str = "All nodes have the new program. Run `roost finalize` to end the upgrade; after that there is no way back.";
+
 const CLOCKS_DISAGREE: &str =
     "No majority of the clocks agrees, so the right time is unknown. Set the clocks of all nodes.";
 
@@ -71,6 +73,10 @@ impl Status {
                 Err(error) => vec![format!("The state of backups is unknown: {error}")],
             };
             remarks.extend(is_paused.then(|| PAUSED.to_owned()));
+            if has_quorum && let Ok(releases) = asking.send(Method::GET, "application", None).await
+            {
+                remarks.extend(is_finalize_due(&releases).then(|| FINALIZE_DUE.to_owned()));
+            }
             // A majority that agrees is never marked as wrong.
             let up = || nodes.iter().filter(|it| it.is_there);
             if 2 * up().filter(|it| it.is_clock_wrong).count() > up().count() {
@@ -91,6 +97,12 @@ impl Status {
         io::stdout().write_all(text.as_bytes()).ok();
         Ok(())
     }
+}
+
+/// Whether every node has a later release than the cluster.
+fn is_finalize_due(releases: &Value) -> bool {
+    let nodes = releases["nodes"].as_array().into_iter().flatten();
+    nodes.map(|it| it["release"].as_u64()).min().flatten() > releases["release"].as_u64()
 }
 
 fn lacks_quorum(shard: &ShardStatus, nodes: &[NodeStatus]) -> bool {

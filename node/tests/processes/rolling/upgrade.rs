@@ -34,6 +34,8 @@ fn no_request_fails_in_an_upgrade_a_downgrade_and_a_finalized_upgrade() {
             traffic.goes_on(requests);
         }
     }
+    let is_due = || machines.roost("status").is_ok_and(|it| it.contains("`roost finalize`"));
+    wait_until("the status asks to finalize", is_due);
     wait_until("the upgrade is finalized", || machines.roost("finalize").is_ok());
     traffic.goes_on(requests);
     for shard in 0..NODES.len() {
