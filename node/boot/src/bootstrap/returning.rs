@@ -40,8 +40,9 @@ pub enum ReturnError {
     Doubled(String),
     /// A node of an older program runs, in a cluster that is too old for a rolling upgrade.
     #[error(
-        "upgrade_needs_stop: the node {name} runs release {release} of roost, and this cluster is too old for a \
-         rolling upgrade. Stop all nodes, then start all with this program. See docs/upgrade.md."
+        "upgrade_needs_stop: the node {name} runs release {release} of roost, and a rolling upgrade needs a cluster \
+         that is finalized at release {}. Stop all nodes, then start all with this program. See docs/upgrade.md.",
+        Release::OLDEST.0
     )]
     OldPeer {
         /// The name of that node.
