@@ -5,17 +5,14 @@
 
 use entity::digest::{hex, sha256};
 use entity::export::serde::Serialize;
-use entity::{Operating, ProblemClass, Route, Stop};
-
-use crate::accounts::api::{UserId, is_release_5};
+use entity::operation::NOT_FINALIZED;
+use entity::{ProblemClass, Route};
 
 /// The header that names the versions to which a change applies.
 pub const IF_MATCH: &str = "If-Match";
 
 /// `If-Match` names no version that the thing has.
 pub const VERSION_OUTDATED: ProblemClass = ProblemClass { status: 412, code: "version_outdated" };
-
-const NOT_FINALIZED: ProblemClass = ProblemClass { status: 409, code: "cluster_not_finalized" };
 
 /// Gives a route of `PATCH` versions. Its operation takes the header as the field `if_match`.
 pub fn versioned(mut route: Route) -> Route {
@@ -44,17 +41,4 @@ pub fn is_outdated<'a>(
     let Some(tags) = if_match else { return false };
     let current = tag(current());
     !tags.split(',').map(str::trim).any(|it| it == "*" || it.trim_start_matches("W/") == current)
-}
-
-/// Refuses the header while commands still travel in the layouts of release 4, which would drop it.
-///
-/// # Errors
-///
-/// [`Stop`]
-pub fn check_supported(if_match: Option<&str>, cx: &mut Operating<'_>) -> Result<(), Stop> {
-    if if_match.is_some() && !is_release_5(UserId(cx.account()?), cx)? {
-        let detail = "If-Match works once the upgrade of the cluster is finalized.";
-        return Err(Stop::Refused(NOT_FINALIZED.because(detail)));
-    }
-    Ok(())
 }

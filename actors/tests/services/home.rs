@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use actors::feeds::api::{FeedId, Feeds, ITEMS_MAX, MeasureGaps, Page};
-use actors::page::PageLimit;
+use actors::feeds::api::{FeedId, Feeds, ITEMS_MAX, MeasureGaps};
 use actors::posts::api::PostId;
 use entity::{Address, Key, Kind};
 use serde_json::json;
 
 use crate::feeds::{
-    CROWD, SEEDS, add_followers, delete, follow, home, posts, publish, read_all, unfollow, user,
-    world,
+    CROWD, SEEDS, add_followers, delete, follow, home, publish, read_all, unfollow, user, world,
 };
 use crate::world::World;
 
@@ -195,30 +193,6 @@ fn a_feed_of_an_earlier_release_becomes_whole() {
         }
         world.settle();
         assert_eq!(read_all(&mut world, 1, 7, |_| {}), facts.home(), "seed {seed}");
-    }
-}
-
-#[test]
-fn cursors_of_an_earlier_release_go_on() {
-    let mut world = world(0, 1..3);
-    follow(&mut world, 1, 2);
-    world.settle();
-    let published: Vec<_> = (0..9).map(|_| publish(&mut world, 2)).collect();
-    world.settle();
-    let page = Page { before: None, limit: PageLimit::MAX };
-    let page = world.ask(&FeedId(user(1)), &page).expect("it never refuses");
-    let (item, none, behind) = (page.items[4], PostId::MIN, PostId::MAX);
-    let cases = [
-        (format!("{}-{none}", item.offset), Some(item.post)),
-        (format!("{}-{behind}", item.offset), Some(item.post)),
-        (format!("{}-{}", item.offset, published[1]), Some(published[1])),
-        (format!("0-{}", published[0]), Some(published[0])),
-        (format!("{}-{none}", u64::MAX), None),
-    ];
-    for (cursor, before) in cases {
-        let found = home(&mut world, 1, &json!({ "cursor": cursor })).expect("a page");
-        let older = published.iter().rev().filter(|it| before.is_none_or(|before| **it < before));
-        assert_eq!(posts(&found), older.copied().collect::<Vec<_>>(), "{cursor}");
     }
 }
 

@@ -24,7 +24,7 @@ pub struct AdmitSession {
 }
 
 /// As [`AdmitSession`]. Changes and yields nothing if the account has another password hash by now.
-#[data]
+#[data(release = 5)]
 pub struct AdmitWithPassword {
     /// The session and its proof.
     pub admit: AdmitSession,

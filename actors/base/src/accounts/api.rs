@@ -13,13 +13,13 @@ pub use crate::accounts::external::{
     InitialProfile, OpenExternal, OpenWithProfile, ReadExternalId, ReleaseExternalId,
     UserExternalId,
 };
-pub use crate::accounts::finalized::{IsRelease5, is_release_5};
 pub use crate::accounts::handle::{
     Confirm, FindHolder, FindOwner, HandleOwner, Lapse, ReleaseHandle, Reserve,
 };
 pub use crate::accounts::handle_name::HandleName;
-pub use crate::accounts::lock::{AnnounceLock, LockChanged};
+pub use crate::accounts::lock::LockChanged;
 pub use crate::accounts::log_in::LoggedIn;
+pub use crate::accounts::migration::AnnounceLock;
 pub use crate::accounts::password::{PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, Password};
 pub use crate::accounts::profile::{
     ABOUT_CHARS_MAX, AccountCustomChanged, AccountNameChanged, DISPLAY_NAME_CHARS_MAX,
@@ -124,7 +124,6 @@ contract! {
             8: InspectAccount -> InspectedAccount | ProfileError,
             9: ReadSecondFactor -> SecondFactorView,
             10: ReadExternalId -> UserExternalId | ProfileError,
-            11: IsRelease5 -> bool,
         }
     }
 

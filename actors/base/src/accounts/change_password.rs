@@ -6,7 +6,7 @@ use crate::accounts::admission::admit;
 use crate::accounts::api::{
     AdmissionError, ChangePassword, ChangePasswordAndLogIn, ChangePasswordKeeping,
     CredentialsError, Password, PasswordError, PasswordWrongError, Profile, ProfileError, Proof,
-    Secret, Token, UserId, is_release_5,
+    Secret, Token, UserId,
 };
 use crate::accounts::log_in::LoggedIn;
 use crate::outcome::{PARTLY_DONE, partly_done};
@@ -45,21 +45,18 @@ impl Operation for PutPassword {
         let to = self.new.hash(cx)?;
         let handle = cx.ask(&user, &Profile {})??.handle;
         let Self { keep_sessions, keep_access_keys, .. } = *self;
-        let keeping = ChangePasswordKeeping {
-            change: ChangePassword { from, to },
-            keep_sessions,
-            keep_access_keys,
-        };
-        if is_release_5(user, cx)? {
-            let change = ChangePasswordAndLogIn { keeping, digest: secret.digest() };
-            let session = cx.call(&user, &change)??.session()?;
+        let change = ChangePassword { from, to };
+        let keeping = ChangePasswordKeeping { change, keep_sessions, keep_access_keys };
+        let both = ChangePasswordAndLogIn { keeping: keeping.clone(), digest: secret.digest() };
+        if let Some(admission) = cx.if_supported(|cx| cx.call(&user, &both))? {
+            let session = admission?.session()?;
             return Ok(LoggedIn::new(handle, Token { user, session, secret }));
         }
 
+        // The commands of release 4, whose stored replies a repeat has to find.
         if keep_sessions || keep_access_keys {
             cx.call(&user, &keeping)??;
         } else {
-            // Nodes of the previous release know only this command.
             cx.call(&user, &keeping.change)??;
         }
         let token = admit(user, secret, String::new(), Proof::Session, cx).map_err(partly_done)?;

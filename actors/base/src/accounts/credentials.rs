@@ -29,7 +29,7 @@ pub struct ChangePasswordKeeping {
 }
 
 /// As [`ChangePasswordKeeping`], and starts a session in the same transaction. Changes nothing if the standing allows none.
-#[data]
+#[data(release = 5)]
 pub struct ChangePasswordAndLogIn {
     /// The change.
     pub keeping: ChangePasswordKeeping,
@@ -38,7 +38,7 @@ pub struct ChangePasswordAndLogIn {
 }
 
 /// As [`Close`], whatever the password is. Changes nothing for an account that is not active.
-#[data]
+#[data(release = 5)]
 pub struct ForceClose {}
 
 /// An account has another password, by a change or a reset.

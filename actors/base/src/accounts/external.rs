@@ -37,7 +37,7 @@ pub struct ClaimExternalId {
 }
 
 /// As [`ClaimExternalId`]. A new account begins with a profile.
-#[data]
+#[data(release = 5)]
 pub struct ClaimWithProfile {
     /// The claim.
     pub claim: ClaimExternalId,
@@ -83,7 +83,7 @@ pub struct OpenExternal {
 }
 
 /// As [`OpenExternal`], for an account that begins with a profile.
-#[data]
+#[data(release = 5)]
 pub struct OpenWithProfile {
     /// External id and handle.
     pub open: OpenExternal,

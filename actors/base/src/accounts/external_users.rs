@@ -11,7 +11,7 @@ use crate::accounts::api::{
     InitialProfile, InspectAccount, InspectedAccount, LABEL_CHARS_MAX, LoggedIn, Opened,
     PatchProfile, ProfileError, PutProfile, PutProfileError, RegisterError, ReleaseExternalId,
     SHORT_TTL_MAX, Secret, Standing, StartSession, StartSessionError, StartShortSession, Status,
-    Token, UserId, UserProfile, is_release_5,
+    Token, UserId, UserProfile,
 };
 use crate::custom::Custom;
 use crate::outcome::{PARTLY_DONE, partly_done};
@@ -250,8 +250,9 @@ impl ExternalId {
         if *profile == InitialProfile::default() {
             return self.claim(&claim, cx);
         }
-        if is_release_5(UserId::MIN, cx)? {
-            return self.claim(&ClaimWithProfile { claim, profile: profile.clone() }, cx);
+        let both = ClaimWithProfile { claim: claim.clone(), profile: profile.clone() };
+        if let Some(claimed) = cx.if_supported(|cx| self.claim(&both, cx))? {
+            return Ok(claimed);
         }
         let claimed = self.claim(&claim, cx)?;
         if claimed.opened == Opened::Now {

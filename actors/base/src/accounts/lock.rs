@@ -4,10 +4,10 @@
 //! declared again. The event cannot stand in for it before release 5 is finalized. `golden/profile.txt` decodes the
 //! message by the real contract, so the two cannot drift apart.
 
-use entity::{Context, Handle, Never, contract, data};
+use entity::{Context, contract, data};
 
+use crate::accounts::Account;
 use crate::accounts::api::UserId;
-use crate::accounts::{Account, Names};
 
 contract! {
     /// The family of followers, as far as accounts use it.
@@ -23,7 +23,7 @@ contract! {
 struct AcceptAll {}
 
 /// An account was locked or unlocked.
-#[data]
+#[data(release = 5)]
 pub struct LockChanged {
     /// The account.
     pub user: UserId,
@@ -31,25 +31,10 @@ pub struct LockChanged {
     pub is_locked: bool,
 }
 
-/// Publishes [`LockChanged`] if the account is locked. The backfill sends it, since older locks had no event.
-#[data]
-pub struct AnnounceLock {}
-
-impl Handle<AnnounceLock> for Account {
-    fn handle(&mut self, _: AnnounceLock, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if cx.get::<Names>(&()).is_some_and(|it| it.is_locked) {
-            lock_changed(true, cx);
-        }
-        Ok(())
-    }
-}
-
 /// Publishes a lock or its end, which also accepts the pending follow requests.
 pub(super) fn lock_changed(is_locked: bool, cx: &mut Context<'_, Account>) {
     if !is_locked {
         cx.send(&cx.key(), &AcceptAll {});
     }
-    if cx.release().is_finalized() {
-        cx.publish(&LockChanged { user: cx.key(), is_locked });
-    }
+    cx.publish(&LockChanged { user: cx.key(), is_locked });
 }

@@ -7,7 +7,6 @@ use crate::accounts::api::{
     AdmissionError, AdmitSession, AdmitWithPassword, Credentials, EndSession, FactorCode,
     FactorCodeError, FindOwner, HandleName, LABEL_CHARS_MAX, LogInError, Password, PasswordHash,
     Proof, ReplacePasswordHash, Secret, StartSession, StartSessionError, Token, UserId,
-    is_release_5,
 };
 use crate::accounts::password::Verified;
 use crate::outcome::{PARTLY_DONE, partly_done};
@@ -56,13 +55,10 @@ impl Operation for LogIn {
         let Proved { user, hash, replace } = self.prove(cx)?.ok_or(LogInError::CredentialsWrong)?;
         let proof = self.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
         let label = self.label.clone().unwrap_or_default();
-        let mut admission = None;
-        if is_release_5(user, cx)? {
-            let start = StartSession { digest: secret.digest(), label: label.clone() };
-            let admit = AdmitSession { start, proof: proof.clone() };
-            admission =
-                cx.call(&user, &AdmitWithPassword { admit, password_hash: hash.clone() })??;
-        }
+        let start = StartSession { digest: secret.digest(), label: label.clone() };
+        let session = AdmitSession { start, proof: proof.clone() };
+        let checked = AdmitWithPassword { admit: session, password_hash: hash.clone() };
+        let admission = cx.if_supported(|cx| Ok(cx.call(&user, &checked)??))?.flatten();
         let token = if let Some(admission) = admission {
             Token { user, session: admission.session()?, secret }
         } else {

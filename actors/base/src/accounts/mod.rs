@@ -7,11 +7,11 @@
 //! - [`api`]: contract of accounts, with all `refusals`, [handles](handle_name) and [tokens](token)
 //! - `password`: normal form and length of passwords
 //! - `reserved`: handles that cannot be registered; `reserved_list`: those that operators add
-//! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text` and `lock`; `handle`: the entities
+//! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text`, `lock` and `migration`; `handle`: the entities
 //! - `standing`, `second_factor` with [`totp`], and `admission`: what a session needs besides the password
 //! - `sessions`: short sessions and rotation; [`own_session`]: refresh and log-out
 //! - `external`, [`external_users`]: accounts under an application's own ids
-//! - `finalized`: whether the cluster is finalized; [`old_layouts`]: earlier layouts
+//! - [`old_layouts`]: earlier layouts
 //! - `rejection`: deletes a pending account; `searchable`: accounts in the search index
 //! - [`register`], [`log_in`], [`me`], [`users`], [`change_handle`], [`change_password`], [`reset_password`],
 //!   [`manage_second_factor`], [`delete_account`]: operations
@@ -27,11 +27,11 @@ mod credentials;
 pub mod delete_account;
 mod external;
 pub mod external_users;
-mod finalized;
 mod handle;
 mod handle_change;
 pub mod handle_name;
 mod lock;
+mod migration;
 pub mod log_in;
 pub mod manage_second_factor;
 pub mod me;

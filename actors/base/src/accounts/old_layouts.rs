@@ -8,7 +8,8 @@ use crate::accounts::{NameRow, SecondFactor};
 use crate::custom::Custom;
 use crate::released::Patched;
 
-crate::layouts! {
+crate::old_layouts! {
+    written
     pub struct PatchProfileV1 for PatchProfile {
         display_name: Patched<String>, about: Patched<String>, avatar: Patched<Id>, banner: Patched<Id>,
         links: Patched<Vec<ProfileLink>>, is_locked: Patched<bool>, custom: Patched<Custom>;

@@ -89,7 +89,7 @@ pub struct AccountCustomChanged {
 }
 
 /// An account has another display name or picture.
-#[data]
+#[data(release = 5)]
 pub struct AccountNameChanged {
     /// The account.
     pub user: UserId,
@@ -311,8 +311,7 @@ impl Account {
 /// Publishes a display name or picture that differs from the stored one.
 fn announce_name(display_name: Option<&str>, avatar: Option<Id>, cx: &mut Context<'_, Account>) {
     let old = cx.get::<Names>(&()).unwrap_or_default();
-    let is_new = (display_name, avatar) != (old.display_name.as_deref(), old.avatar);
-    if is_new && cx.release().is_finalized() {
+    if (display_name, avatar) != (old.display_name.as_deref(), old.avatar) {
         cx.publish(&AccountNameChanged { user: cx.key() });
     }
 }

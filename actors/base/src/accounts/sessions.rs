@@ -50,7 +50,7 @@ pub struct ExpireSession(pub SessionId);
 pub struct EndAllSessions {}
 
 /// One session of an account was ended, or all were. A session that expires, or gives way to a new one, has no event.
-#[data]
+#[data(release = 5)]
 #[derive(Copy)]
 pub struct SessionsEnded {
     /// The account.
@@ -129,10 +129,8 @@ pub(super) fn remove_session(session: SessionId, row: &Session, cx: &mut Cx<'_>)
 
 /// Publishes the end of a session, or of all. A deleted account has its own event.
 pub(super) fn publish_end(session: Option<&Session>, cx: &mut Cx<'_>) {
-    if cx.release().is_finalized() {
-        let session_created_at = session.map(|it| it.created_at);
-        cx.publish(&SessionsEnded { user: cx.key(), session_created_at, ended_at: cx.now() });
-    }
+    let session_created_at = session.map(|it| it.created_at);
+    cx.publish(&SessionsEnded { user: cx.key(), session_created_at, ended_at: cx.now() });
 }
 
 fn is_replaced(session: SessionId, row: &Session) -> bool {

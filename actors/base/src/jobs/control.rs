@@ -6,7 +6,7 @@ use crate::jobs::api::{Pause, Sweep, SweepError};
 use crate::jobs::partition::{Cx, Partition};
 
 /// Pauses, resumes or sweeps all partitions of a queue. It goes to the first one, and yields the number of the control.
-#[data]
+#[data(release = 5)]
 pub enum ControlQueue {
     /// Whether they hand out nothing.
     Pause(bool),
@@ -15,7 +15,7 @@ pub enum ControlQueue {
 }
 
 /// Carries out a control that the first partition has accepted.
-#[data]
+#[data(release = 5)]
 pub struct ApplyControl {
     /// Its number among those of the queue, from 1.
     pub number: u64,
@@ -23,9 +23,8 @@ pub struct ApplyControl {
     pub control: ControlQueue,
 }
 
-/// Asks whether a partition has carried out the controls up to a number. It is false until the cluster is finalized,
-/// even for 0.
-#[data]
+/// Asks whether a partition has carried out the controls up to a number.
+#[data(release = 5)]
 pub struct IsControlApplied(pub u64);
 
 /// The number of the last control that was carried out; one row at most.
@@ -68,7 +67,6 @@ impl Handle<ApplyControl> for Partition {
 
 impl Answer<IsControlApplied> for Partition {
     fn answer(&self, asked: IsControlApplied, view: &Cx<'_>) -> Result<bool, Never> {
-        let applied = view.get::<AppliedControls>(&()).unwrap_or(0);
-        Ok(view.release().is_finalized() && applied >= asked.0)
+        Ok(view.get::<AppliedControls>(&()).unwrap_or(0) >= asked.0)
     }
 }

@@ -13,7 +13,6 @@ use crate::jobs::api::{
 };
 use crate::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use crate::page::{PageLimit, page};
-use crate::released::ask_finalized;
 
 /// Asks for the queues of the system, or of an account, with their counts.
 #[data]
@@ -197,8 +196,8 @@ impl Operation for PauseQueue {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        if has_controls(&self.queue, cx)? {
-            return control(&self.queue, &ControlQueue::Pause(self.is_paused), cx);
+        if control(&self.queue, &ControlQueue::Pause(self.is_paused), cx)? {
+            return Ok(());
         }
         let pause = Pause { is_paused: self.is_paused };
         for partition in self.queue.partitions() {
@@ -229,8 +228,8 @@ impl Operation for SweepQueue {
         if views.iter().flatten().any(|it| it.sweep.is_some()) {
             return Err(SweepError::Busy.into());
         }
-        if has_controls(&self.queue, cx)? {
-            return control(&self.queue, &ControlQueue::Sweep(self.sweep.clone()), cx);
+        if control(&self.queue, &ControlQueue::Sweep(self.sweep.clone()), cx)? {
+            return Ok(());
         }
         let start = StartSweep { sweep: self.sweep.clone() };
         cx.call(&self.queue.first_partition(), &start)??;
@@ -241,17 +240,16 @@ impl Operation for SweepQueue {
     }
 }
 
-/// Whether the cluster is finalized. Until then each partition gets a command of its own.
-fn has_controls(queue: &QueueId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-    ask_finalized(&queue.first_partition(), &IsControlApplied(0), cx)
-}
-
-/// Waits for all partitions, so that a purge spares the jobs that are enqueued after the reply.
-fn control(queue: &QueueId, control: &ControlQueue, cx: &mut Operating<'_>) -> Result<(), Stop> {
-    let number = cx.call(&queue.first_partition(), control)??;
+/// Waits for all partitions, so that a purge spares the jobs that are enqueued after the reply. In a cluster of release 4
+/// it does nothing and yields false: each partition then needs a command of its own.
+fn control(queue: &QueueId, control: &ControlQueue, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    let first = queue.first_partition();
+    let Some(number) = cx.if_supported(|cx| Ok(cx.call(&first, control)??))? else {
+        return Ok(false);
+    };
     await_messages(cx, |cx| {
         let others = queue.partitions().skip(1).map(|it| (it, IsControlApplied(number)));
-        Ok(cx.ask_many(others)?.into_iter().all(|Ok(is_applied)| is_applied).then_some(()))
+        Ok(cx.ask_many(others)?.into_iter().all(|Ok(is_applied)| is_applied).then_some(true))
     })
 }
 

@@ -12,7 +12,7 @@ use crate::jobs::api::PartitionId;
 use crate::jobs::partition::{Cx, Partition};
 
 /// Returns permits to the first partition, and asks it for more.
-#[data]
+#[data(release = 5)]
 pub struct ReportPermits {
     /// When the settings were made.
     pub changed_at: Time,
@@ -32,7 +32,7 @@ pub struct PermitDemand {
 }
 
 /// Gives a partition permits. With none it asks for the first report.
-#[data]
+#[data(release = 5)]
 pub struct GrantPermits {
     /// When the settings were made.
     pub changed_at: Time,

@@ -120,7 +120,7 @@ pub const RETRY_MAX: Duration = Duration::from_mins(5);
 /// So many refusals in a row make a saga stuck: half a minute has passed, and an operator should look.
 pub const STUCK_REFUSALS: u32 = 6;
 
-/// Pause before a receipt is asked again that did not answer: a node of the previous release has none.
+/// Pause before a receipt is asked again that did not answer.
 pub const CONFIRM_AGAIN: Duration = Duration::from_secs(5);
 
 /// Begins a saga. A repeat changes nothing. [`Saga`] makes this command.

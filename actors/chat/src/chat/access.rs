@@ -44,7 +44,7 @@ pub struct DepartedUsers {
 
 /// Asks for the last message that the caller can read, or could read as a member of a group or channel. That is how
 /// far the caller can report messages.
-#[data]
+#[data(release = 5)]
 pub struct FindLastReadable {}
 
 impl Conversation {

@@ -6,7 +6,7 @@ use base::accounts::api::UserId;
 use base::custom::Custom;
 use base::outcome::{PARTLY_DONE, partly_done};
 use base::text::is_blank;
-use base::version::{check_supported, field, is_outdated};
+use base::version::{field, is_outdated};
 use entity::route::present;
 use entity::{Answer, Handle, Operating, Operation, ProblemClass, Stop, Time, data};
 use files::media::api::{FileId, FileUse, LibraryId, ReadFile, attach_files, detach_files};
@@ -114,7 +114,6 @@ impl Operation for UpdateConversation {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
         let conversation = self.conversation;
-        check_supported(self.if_match.as_deref(), cx)?;
         check_peer(conversation, cx)?;
         if let Some(file) = self.picture.flatten() {
             let library = LibraryId(UserId(cx.account()?));

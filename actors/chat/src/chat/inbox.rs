@@ -5,7 +5,9 @@ use base::closing::go_on;
 use base::page::page;
 use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Never, Operating, Stop, Stream, Table, data};
+use entity::{
+    Answer, Context, Entity, Handle, Id, Never, Operating, Query, Stop, Stream, Table, data,
+};
 
 use crate::chat::api::{
     CHANGES_MAX, ChatInboxId, ChatInboxes, ChatRole, ConversationId, DeliverChange,
@@ -255,11 +257,22 @@ pub fn listed_conversations(
     after: Option<ConversationId>,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<ConversationId>, Stop> {
+    let all = |conversations| ConversationIds { conversations };
+    let mut found = ask_inbox(user, &PageListed { after }, all, cx)?.conversations;
+    found.retain(|it| Some(*it) > after);
+    Ok(found)
+}
+
+/// Asks for a part of a user's list. A leader of release 4 only gives all of it, which `convert` makes the reply.
+pub(super) fn ask_inbox<Q: Query<Kind = ChatInboxes, Error = Never>>(
+    user: UserId,
+    query: &Q,
+    convert: fn(Vec<ConversationId>) -> Q::Reply,
+    cx: &mut Operating<'_>,
+) -> Result<Q::Reply, Stop> {
     let inbox = ChatInboxId(user);
-    let Ok(mut found) = match cx.if_supported(|cx| cx.ask(&inbox, &PageListed { after }))? {
-        Some(found) => found,
-        None => cx.ask(&inbox, &ListedConversations {})?,
-    };
-    found.conversations.retain(|it| Some(*it) > after);
-    Ok(found.conversations)
+    match cx.if_supported(|cx| cx.ask(&inbox, query))? {
+        Some(Ok(reply)) => Ok(reply),
+        None => Ok(convert(cx.ask(&inbox, &ListedConversations {})??.conversations)),
+    }
 }

@@ -15,14 +15,14 @@ use crate::chat::conversation::{self, Conversation};
 use crate::chat::inbox::{ChatInbox, Cx, Listed};
 
 /// Asks a conversation to send its position to the inbox of a user.
-#[data]
+#[data(release = 5)]
 pub struct ReportPosition {
     /// Whose inbox.
     pub user: UserId,
 }
 
 /// Tells an inbox the position of a small conversation that its user reads.
-#[data]
+#[data(release = 5)]
 pub struct NotePosition {
     /// Of which conversation.
     pub conversation: ConversationId,

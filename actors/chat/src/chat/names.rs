@@ -17,14 +17,14 @@ const PAGE: usize = 200;
 const ANNOUNCE_AFTER: Duration = Duration::from_millis(1_500);
 
 /// Tells the direct conversations of a user of a new name, page by page.
-#[data]
+#[data(release = 5)]
 pub struct AnnounceName {
     /// The first conversation to tell. None begins a moment later.
     pub from: Option<ConversationId>,
 }
 
 /// Tells a direct conversation that one of its users has a new name.
-#[data]
+#[data(release = 5)]
 pub struct NotePeerName {
     /// Who has.
     pub user: UserId,

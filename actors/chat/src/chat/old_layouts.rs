@@ -13,7 +13,8 @@ use crate::chat::api::{
 };
 use crate::chat::tables::Member;
 
-base::layouts! {
+base::old_layouts! {
+    written
     pub(super) struct MemberV1 for Member {
         role: ChatRole, since: Time, read: Seq, mentions: Vec<Seq>, notified: Seq, typed_at: Time, is_muted: bool;
         answers = Vec::new()

@@ -3,7 +3,7 @@
 //! The receiver of a request is a row of `Members` with the role `Invited`: they read like a member, but the sender learns
 //! nothing of that. Their inbox limits how many invitations and requests wait; see `waiting`.
 
-use base::accounts::api::{UserId, is_release_5};
+use base::accounts::api::UserId;
 use base::outcome::partly_done;
 use entity::{Answer, Handle, Never, Operating, Problem, ProblemClass, Refusal, Stop, Table, data};
 use social::follows::api::{FindRelation, FollowerId};
@@ -33,7 +33,7 @@ pub struct AdmitFollowers {
 }
 
 /// An invitation or a message, and [`AdmitFollowers`], in one transaction. Yields the message, if it is one.
-#[data]
+#[data(release = 5)]
 pub struct ReachFollowers {
     /// The invitation or message.
     pub outreach: Outreach,
@@ -231,11 +231,16 @@ impl Outreach {
         let admit = AdmitFollowers { users: followers_among(reached, cx)? };
         let has_followers = !admit.users.is_empty();
         let is_message = matches!(self, Self::Append(_) | Self::AppendWithCustom(_));
-        let caller = UserId(cx.account()?);
-        if (has_followers || is_message) && is_release_5(caller, cx)? {
-            let author = Users::find(&is_message.then_some(caller).into_iter().collect(), cx)?;
-            let sent = cx.call(&conversation, &ReachFollowers { outreach: self, admit })??;
-            return Ok(sent.map(|it| author.show(it, |_| false)));
+        let authors = is_message.then_some(UserId(cx.account()?)).into_iter().collect();
+        let both = |cx: &mut Operating<'_>| {
+            let author = Users::find(&authors, cx)?;
+            let reach = ReachFollowers { outreach: self.clone(), admit: admit.clone() };
+            Ok(cx.call(&conversation, &reach)??.map(|it| author.show(it, |_| false)))
+        };
+        if (has_followers || is_message)
+            && let Some(sent) = cx.if_supported(both)?
+        {
+            return Ok(sent);
         }
         let sent = match &self {
             Self::Create(it) => cx.call(&conversation, it)?.map(|()| None)?,

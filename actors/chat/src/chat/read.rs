@@ -11,12 +11,13 @@ use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 use social::blocks::api::hidden;
 
 use crate::chat::api::{
-    ChatInboxId, ChatMessage, ChatRole, ConversationError, ConversationId, ConversationKind,
-    ConversationPicture, FindMessage, FoundMessage, InboxPage, ListedConversations, MessageError,
-    NoMemberError, PageInbox, PageMessages, PageRoster, Roster, Seq, Summarize, Summary,
-    UnreadCounts, UnreadTotals,
+    ChatMessage, ChatRole, ConversationError, ConversationId, ConversationKind,
+    ConversationPicture, FindMessage, FoundMessage, InboxPage, MessageError, NoMemberError,
+    PageInbox, PageMessages, PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts,
+    UnreadTotals,
 };
 use crate::chat::details::read_details;
+use crate::chat::inbox::ask_inbox;
 use crate::chat::index::sort_key;
 use crate::chat::inviters::invited_across_block;
 use crate::chat::view::{ChatUser, MessageState, MessageView, Users};
@@ -177,7 +178,10 @@ impl Operation for MyConversations {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationsPage, Stop> {
-        let InboxPage { polled, indexed, totals } = self.candidates(cx)?;
+        let Self { is_request, cursor, limit } = *self;
+        let all = |polled| InboxPage { polled, ..InboxPage::default() };
+        let InboxPage { polled, indexed, totals } =
+            ask_inbox(UserId(cx.account()?), &PageInbox { is_request, cursor, limit }, all, cx)?;
         let UnreadTotals { mut unread, mut mentions } = totals;
         let polled = polled.into_iter().map(|id| (None, id));
         let asked: Vec<_> =
@@ -206,19 +210,6 @@ impl Operation for MyConversations {
         let mut conversations = show(rows.into_iter().filter_map(|it| it.1).collect(), cx)?;
         conversations.retain(|it| it.role.is_some());
         Ok(ConversationsPage { items: conversations, next, unread, mentions })
-    }
-}
-
-impl MyConversations {
-    fn candidates(&self, cx: &mut Operating<'_>) -> Result<InboxPage, Stop> {
-        let (inbox, Self { is_request, cursor, limit }) =
-            (ChatInboxId(UserId(cx.account()?)), self);
-        let asked = PageInbox { is_request: *is_request, cursor: *cursor, limit: *limit };
-        if let Some(Ok(page)) = cx.if_supported(|cx| cx.ask(&inbox, &asked))? {
-            return Ok(page);
-        }
-        let polled = cx.ask(&inbox, &ListedConversations {})??.conversations;
-        Ok(InboxPage { polled, ..InboxPage::default() })
     }
 }
 

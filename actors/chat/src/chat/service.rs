@@ -4,7 +4,7 @@ use base::accounts::api::{AccountClosed, AccountNameChanged, HandleChanged};
 use base::version::versioned;
 use entity::Method::{Delete, Get, Patch, Post, Put};
 use entity::route::Of;
-use entity::{Release, Route, Service};
+use entity::{Route, Service};
 use social::blocks::api::{UserBlocked, UserUnblocked};
 
 use crate::chat::api::{
@@ -64,8 +64,8 @@ pub fn service() -> Service {
         .on(missed)
         .on(invited)
         .on(standing_changed)
-        .on_since(Release::NEWEST, |it: &AccountNameChanged| renamed(it.user))
-        .on_since(Release::NEWEST, |it: &HandleChanged| renamed(it.user))
+        .on(|it: &AccountNameChanged| renamed(it.user))
+        .on(|it: &HandleChanged| renamed(it.user))
         .on(|it: &AccountClosed| vec![(ChatInboxId(it.user), EraseInbox { is_last: false })])
         .on(|it: &UserBlocked| {
             NoteChatBlock { blocker: it.actor, blocked: it.user, is_active: true }.for_both()

@@ -130,12 +130,11 @@ impl ChatInbox {
 
     fn keep(&mut self, conversation: ConversationId, entry: WaitingEntry, cx: &mut Cx<'_>) {
         cx.put::<Waiting>(&conversation, &entry);
-        let is_limited = |it: ConversationId| !it.is_direct() || !cx.release().is_finalized();
-        if !is_limited(conversation) {
+        if conversation.is_direct() {
             return;
         }
         let mut alike = entries(|it| it.is_followed == entry.is_followed, cx);
-        alike.retain(|it| is_limited(it.0));
+        alike.retain(|it| !it.0.is_direct());
         if alike.len() > WAITING_MAX
             && let Some(displaced) = first_to_go(&alike)
         {

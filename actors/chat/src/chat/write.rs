@@ -3,7 +3,6 @@
 use base::accounts::api::{Profile, ProfileError, UserId};
 use base::custom::Custom;
 use base::outcome::{PARTLY_DONE, partly_done};
-use base::version::check_supported;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::route::present;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
@@ -115,7 +114,6 @@ impl Operation for UpdateMessage {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
         let Self { conversation, seq, body, custom, if_match } = self.clone();
-        check_supported(if_match.as_deref(), cx)?;
         let text = body.as_deref().unwrap_or_default();
         check_size(text)?;
         check_peer(conversation, cx)?;

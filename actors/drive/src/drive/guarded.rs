@@ -104,7 +104,7 @@ pub struct ChangeGuarded {
 }
 
 /// As [`ChangeGuarded`] with [`Change::Delete`]. It is taken on a nearly full disk.
-#[data]
+#[data(release = 5)]
 pub struct DeleteGuarded {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,

@@ -4,13 +4,13 @@
 //! apart, so the owner is asked, for each link and member.
 
 use base::accounts::api::UserId;
-use entity::{Answer, Handle, Id, Operating, Operation, ProblemClass, Refusal, Stop, Table, data};
+use entity::{Answer, Handle, Id, Table, data};
 use social::notifications::api::{InboxId, Notice, Notify};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    BlockHash, COMMITTED_MAX, ChangeLog, DriveError, DriveId, DrivePath, EntryId, LINKS_MAX,
-    MEMBERS_MAX, Revision, RevisionId, Role, ShareKey,
+    BlockHash, COMMITTED_MAX, ChangeLog, DriveError, DrivePath, EntryId, LINKS_MAX, MEMBERS_MAX,
+    Revision, RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::{check_batch, refer};
 use crate::drive::links::link_keys;
@@ -50,7 +50,7 @@ impl Table for Replaced {
 
 /// Announces that the next content of some files may be another document. The write that brings it pins their links and
 /// members to the revision before, and notifies the owner. A repeat changes nothing.
-#[data]
+#[data(release = 5)]
 pub struct PinDriveFiles {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
@@ -59,7 +59,7 @@ pub struct PinDriveFiles {
 }
 
 /// Asks for the links and members of one's own file that are pinned to a revision.
-#[data]
+#[data(release = 5)]
 pub struct ListDrivePins {
     /// The file.
     pub path: DrivePath,
@@ -87,7 +87,7 @@ pub struct DrivePin {
 }
 
 /// Lets a pinned link or member have the current revision of one's own file, and later ones. A repeat changes nothing.
-#[data]
+#[data(release = 5)]
 pub struct DeleteDrivePin {
     /// The file.
     pub path: DrivePath,
@@ -95,21 +95,6 @@ pub struct DeleteDrivePin {
     pub pin: Id,
     /// Refuses unless this is the current revision.
     pub base: RevisionId,
-}
-
-impl Operation for ListDrivePins {
-    type Reply = DrivePins;
-
-    fn problems() -> Vec<ProblemClass> {
-        DriveError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<DrivePins, Stop> {
-        let own = DriveId(UserId(cx.account()?));
-        // A leader of release 4 has none.
-        let found = cx.if_supported(|cx| Ok(cx.ask(&own, self)??))?;
-        Ok(found.unwrap_or(DrivePins { items: Vec::new() }))
-    }
 }
 
 impl Handle<PinDriveFiles> for Drive {
@@ -121,9 +106,6 @@ impl Handle<PinDriveFiles> for Drive {
             let node = scope.find_editable(&path, cx)?;
             self.check_locks(&scope, &path, Reach::Content, &[], cx)?;
             node.entry.file.ok_or(DriveError::NotFile)?;
-            if !cx.release().is_finalized() {
-                return Err(DriveError::NotFinalized);
-            }
             cx.put::<Replaced>(&entry, &());
         }
         Ok(())

@@ -3,7 +3,6 @@
 //! Bytes and long polls are no routes but adapters of the gateway.
 
 use base::accounts::api::AccountClosed;
-use base::released::call_new;
 use entity::route::Of;
 use entity::search::Searchable;
 use entity::{
@@ -65,7 +64,7 @@ pub fn service() -> Service {
         .route(Route::query::<ListDriveLinks>("/v2/drive/links", me))
         .route(Route::operation::<CreateDriveLink>(Post, "/v2/drive/links").creates())
         .route(Route::command::<DeleteDriveLink>(Delete, "/v2/drive/links/{share}", me))
-        .route(Route::operation::<ListDrivePins>(Get, "/v2/drive/pins"))
+        .route(Route::query::<ListDrivePins>("/v2/drive/pins", me))
         .route(Route::operation::<PinDriveFiles>(Post, "/v2/drive/pins"))
         .route(Route::command::<DeleteDrivePin>(Delete, "/v2/drive/pins/{pin}", me))
         .route(Route::operation::<UnlockDriveLink>(Post, "/v2/drive/unlock").anyone())
@@ -112,10 +111,6 @@ fn call_drive<C: Command<Kind = Drives>>(
     Ok(cx.call(&drive, command)??)
 }
 
-fn pin_files(drive: DriveId, pin: &PinDriveFiles, cx: &mut Operating<'_>) -> Result<(), Stop> {
-    call_new(&drive, pin, DriveError::NotFinalized, cx)
-}
-
 /// Makes operations of commands and queries with a field `share`: each goes to the drive that the access rule opens.
 macro_rules! through_share {
     ($($step:ident $request:ident -> $reply:ty,)+) => { $(
@@ -140,7 +135,7 @@ through_share! {
     call_drive CreateDriveFolder -> DriveEntry,
     call_drive DeleteDriveEntry -> (),
     call_drive MoveDriveEntry -> DriveEntry,
-    pin_files PinDriveFiles -> (),
+    call_drive PinDriveFiles -> (),
     call_drive RestoreDriveRevision -> DriveEntry,
     call_drive SetDriveAttributes -> (),
 }

@@ -3,7 +3,7 @@
 use base::accounts::api::{
     PatchProfile, ProfileError, PutProfileError, ReadProfile, UserId, UserProfile,
 };
-use base::version::{check_supported, versioned};
+use base::version::versioned;
 use entity::export::schemars::JsonSchema;
 use entity::{Id, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
 
@@ -30,7 +30,6 @@ impl Operation for AmendProfile {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {
         let user = UserId(cx.account()?);
-        check_supported(self.0.if_match.as_deref(), cx)?;
         check_picture(user, self.0.avatar.flatten(), |it| it.avatar, cx)?;
         check_picture(user, self.0.banner.flatten(), |it| it.banner, cx)?;
         Ok(cx.call(&user, &self.0)??)

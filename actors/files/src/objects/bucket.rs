@@ -23,7 +23,7 @@ pub struct DeleteBucket {
 }
 
 /// As [`DeleteBucket`], and aborts the uploads to it in the same transaction.
-#[data]
+#[data(release = 5)]
 pub struct DeleteBucketWithUploads(pub DeleteBucket);
 
 /// What holds for all objects of a bucket.

@@ -225,7 +225,7 @@ pub struct DeleteVideo {}
 pub struct CountView {}
 
 /// Leaves one view out of the count, because its viewer is suspended, or counts it again.
-#[data]
+#[data(release = 5)]
 pub struct MarkView {
     /// Whether it is left out from now on.
     pub is_suspended: bool,

@@ -2,7 +2,7 @@
 
 use base::accounts::api::{
     Close, Credentials, FindHolder, FindOwner, FindOwnerError, ForceClose, HandleName,
-    ReadStanding, UserId, is_release_5,
+    ReadStanding, UserId,
 };
 use base::outcome::{PARTLY_DONE, partly_done};
 use entity::{Method, Operating, Operation, Permission, ProblemClass, Refusal, Route, Stop, data};
@@ -37,8 +37,8 @@ impl Operation for EraseAccount {
         if let Ok(owner) = cx.ask(&self.handle, &FindOwner {})?
             && let Ok(password_hash) = cx.ask(&owner.user, &Credentials {})?
         {
-            if is_release_5(owner.user, cx)? {
-                cx.call(&DeskId::ONLY, &EraseOwner { owner: owner.user })??;
+            let erase = EraseOwner { owner: owner.user };
+            if cx.if_supported(|cx| cx.call(&DeskId::ONLY, &erase))?.is_some() {
                 // The desk sends this too, but the next request may come sooner.
                 return Ok(cx.call(&owner.user, &ForceClose {})??);
             }

@@ -159,7 +159,7 @@ impl Handle<EraseEvidence> for Desk {
 }
 
 /// Erases the copies of an owner, and has the account deleted.
-#[data]
+#[data(release = 5)]
 pub struct EraseOwner {
     /// The account.
     pub owner: UserId,

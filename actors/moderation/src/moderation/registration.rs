@@ -2,7 +2,7 @@
 
 use base::accounts::api::{
     AccountStatus, Applicant, Confirm, FirstSteps, HandleName, LoggedIn, Open, OpenPending,
-    Register, RegistrationMode, Standing, Status, Token, UserId, is_release_5,
+    Register, RegistrationMode, Standing, Status, Token, UserId,
 };
 use base::sagas::api::{Saga, SagaId, Step};
 use entity::{Caller, Handle, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
@@ -14,7 +14,7 @@ use crate::moderation::api::{
 use crate::moderation::desk::{Cx, Desk};
 
 /// Begins the saga that takes the handle and opens the account. A taken handle costs no use of an invitation.
-#[data]
+#[data(release = 5)]
 pub struct BeginRegistration {
     /// The account.
     pub user: UserId,
@@ -132,15 +132,13 @@ impl RegistrationMode for RegisterForApproval {
 
         let applicant = register.prepare(first, cx)?;
         let user = applicant.user;
-        match register.reason.clone() {
-            Some(reason) if is_release_5(user, cx)? => {
-                open_by_saga(&applicant, RegistrationBasis::Application(reason), cx)?;
-            }
-            Some(reason) => {
+        if let Some(reason) = register.reason.clone() {
+            if !open_by_saga(&applicant, RegistrationBasis::Application(reason.clone()), cx)? {
                 register.open_pending(&applicant, cx)?;
                 cx.call(&AccountListId::ONLY, &NoteApplication { user, reason })??;
             }
-            None => register.open_pending(&applicant, cx)?,
+        } else {
+            register.open_pending(&applicant, cx)?;
         }
         let (handle, standing, created_at) =
             (register.handle.clone(), Standing::Pending, user.0.time());
@@ -183,8 +181,7 @@ fn admit(
     let code = code.parse().ok().ok_or(NotAdmittedError::InvitationInvalid)?;
 
     let applicant = register.prepare(first, cx)?;
-    if is_release_5(applicant.user, cx)? {
-        open_by_saga(&applicant, RegistrationBasis::Invitation(code), cx)?;
+    if open_by_saga(&applicant, RegistrationBasis::Invitation(code), cx)? {
         return register.log_in(applicant, cx).map(Some);
     }
     cx.call(&DeskId::ONLY, &RedeemInvitation { code })??;
@@ -199,16 +196,19 @@ fn admit(
     register.log_in(applicant, cx).map(Some)
 }
 
-/// Has the desk open the account, and waits until it is active or the saga is undone.
+/// Has the desk open the account, and waits until it is active or the saga is undone. In a cluster of release 4 it
+/// does nothing and yields false.
 fn open_by_saga(
     applicant: &Applicant,
     basis: RegistrationBasis,
     cx: &mut Operating<'_>,
-) -> Result<(), Stop> {
+) -> Result<bool, Stop> {
     let (user, open) = (applicant.user, applicant.open.clone());
-    let first_steps = applicant.first_steps.clone();
-    let saga = cx.call(&DeskId::ONLY, &BeginRegistration { user, open, basis, first_steps })??;
-    applicant.await_saga(saga, cx)
+    let begin = BeginRegistration { user, open, basis, first_steps: applicant.first_steps.clone() };
+    let Some(saga) = cx.if_supported(|cx| cx.call(&DeskId::ONLY, &begin))? else {
+        return Ok(false);
+    };
+    applicant.await_saga(saga?, cx).map(|()| true)
 }
 
 impl Handle<BeginRegistration> for Desk {

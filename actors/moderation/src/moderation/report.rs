@@ -6,6 +6,7 @@ use base::accounts::api::{Profile, ReadStanding, UserId};
 use chat::chat::api::{
     ConversationId, FindLastReadable, FindMessage, InspectMessage, Seq, Summarize,
 };
+use entity::operation::NOT_FINALIZED;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::objects::api::{RetainObjects, StorageId};
 use social::posts::api::{AuthorId, PostView, ReadPost, Visibility, look_up};
@@ -40,7 +41,7 @@ impl Operation for SendReport {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        ReportError::PROBLEMS.to_vec()
+        [ReportError::PROBLEMS, &[NOT_FINALIZED]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
@@ -99,8 +100,8 @@ fn may_report(
             let found = cx.ask(&conversation, &InspectMessage { seq })?;
             let is_readable = cx.ask(&conversation, &FindMessage { seq })?.is_ok();
             is_readable
-                || last_readable(conversation, cx)? >= Some(seq)
                 || found.is_ok_and(|it| conversation == ConversationId::direct(it.author, reporter))
+                || last_readable(conversation, cx)? >= Some(seq)
         }
         ReportSubject::File(it) => file_audience(it.owner, it.file, cx)?.is_ok(),
         ReportSubject::Account(user) => cx.ask(&user, &Profile {})?.is_ok(),
@@ -112,5 +113,5 @@ fn may_report(
 
 /// The last message that the caller could read as a member: removing a member does not protect from reports.
 fn last_readable(of: ConversationId, cx: &mut Operating<'_>) -> Result<Option<Seq>, Stop> {
-    Ok(cx.if_supported(|cx| cx.ask(&of, &FindLastReadable {}))?.and_then(Result::ok))
+    Ok(cx.ask(&of, &FindLastReadable {})?.ok())
 }

@@ -3,7 +3,7 @@
 use base::accounts::api::{AccountClosed, Standing, StandingChanged, UserId};
 use entity::event::Commands;
 use entity::route::Of;
-use entity::{Method, Release, Route, Service};
+use entity::{Method, Route, Service};
 use files::videos::api::VideoViewed;
 use social::posts::api::{
     PostDeleted, PostId, PostPublished, PostRef, PostRestored, PostTakenDown, Visibility,
@@ -41,13 +41,11 @@ pub fn service() -> Service {
             Standing::Pending | Standing::Suspended => Vec::new(),
         })
         .on(|it: &PostRestored| come_back(it.author, Some(it.post)))
-        .on_since(Release::NEWEST, |it: &StandingChanged| {
+        .on(|it: &StandingChanged| {
             let is_suspended = it.standing == Standing::Suspended;
             vec![(ViewerId(it.user), SuspendViews { is_suspended })]
         })
-        .on_since(Release::NEWEST, |it: &VideoViewed| {
-            vec![(ViewerId(it.viewer), NoteVideoView { video: it.video })]
-        })
+        .on(|it: &VideoViewed| vec![(ViewerId(it.viewer), NoteVideoView { video: it.video })])
         .on(enter)
         .on(|it: &PostDeleted| leave(it.author, Some(it.post)))
         .on(|it: &PostTakenDown| leave(it.author, Some(it.post)))

@@ -11,28 +11,28 @@ use crate::recommendations::viewer::{Viewer, seen};
 type Cx<'a> = Context<'a, Viewer>;
 
 /// Withdraws the views in the user's history, or counts them again. A repeat changes nothing.
-#[data]
+#[data(release = 5)]
 pub struct SuspendViews {
     /// Whether the account is suspended.
     pub is_suspended: bool,
 }
 
 /// Goes on with the views of videos, for which [`SuspendViews`] has no messages left. Viewers send this to themselves.
-#[data]
+#[data(release = 5)]
 pub struct SuspendVideoViews {
     /// Whether the account is suspended.
     pub is_suspended: bool,
 }
 
 /// Notes that a video has counted a view of the user.
-#[data]
+#[data(release = 5)]
 pub struct NoteVideoView {
     /// Which video.
     pub video: VideoId,
 }
 
 /// Leaves one viewer out of the counts of the post, or counts them again.
-#[data]
+#[data(release = 5)]
 pub struct MarkViewer {
     /// When the post was seen.
     pub at: Time,
@@ -41,7 +41,7 @@ pub struct MarkViewer {
 }
 
 /// Corrects the heat of a post, if the chart has it.
-#[data]
+#[data(release = 5)]
 pub struct CorrectHeat {
     /// Which post.
     pub post: PostId,

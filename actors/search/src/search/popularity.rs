@@ -38,7 +38,7 @@ const SPARE_SEARCHERS_MAX: u64 = 100;
 const MARKED_ROWS: usize = 200;
 
 /// Withdraws all searches of a suspended account, or counts them again, page by page.
-#[data]
+#[data(release = 5)]
 pub struct MarkSearcher {
     /// Whom it concerns.
     pub mark: Mark,

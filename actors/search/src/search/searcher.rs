@@ -91,7 +91,7 @@ impl Handle<SuspendSearches> for Searcher {
         }
         // Only the counters know what has left the history.
         let is_whole = self.history.len() < HISTORY_MAX && self.forgotten_at == Time::default();
-        if !is_whole && cx.release().is_finalized() {
+        if !is_whole {
             let mark = Mark { user: cx.key().0, is_suspended: all.is_suspended };
             cx.send_many(QueryCounterId::all(), &MarkSearcher { mark, from: String::new() });
         }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use base::accounts::api::{UserId, is_release_5};
+use base::accounts::api::UserId;
 use entity::{Caller, Command, Context, Entity, Operating, Stop, data};
 
 use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
 
 /// Changes nothing, and is refused while one of the two users blocks the other.
-#[data]
+#[data(release = 5)]
 pub struct RequireUnblocked {
     /// The other user.
     pub user: UserId,
@@ -36,8 +36,8 @@ pub fn check_blocked(user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
 }
 
 /// Makes a tie to a user that a block ends, such as a place on a list. A block that comes at the same moment may find
-/// nothing to end yet, so the handler of `make` calls [`undo_if_blocked`]. In a cluster of release 4 the block is checked for
-/// again here, and `undo` ends the tie.
+/// nothing to end yet, so the block is checked for again, and `undo` ends the tie. The handler of `make` calls
+/// [`undo_if_blocked`], in case the request ends in between.
 ///
 /// # Errors
 ///
@@ -49,9 +49,6 @@ pub fn unless_blocked(
     undo: impl FnOnce(&mut Operating<'_>) -> Result<(), Stop>,
 ) -> Result<(), Stop> {
     check_blocked(user, cx)?;
-    if is_release_5(UserId(cx.account()?), cx)? {
-        return make(cx);
-    }
     make(cx)?;
     let checked = check_blocked(user, cx);
     if matches!(checked, Err(Stop::Refused(_))) {
@@ -66,9 +63,7 @@ pub fn undo_if_blocked<E: Entity, U: Command<Kind = E::Kind>>(
     undo: &U,
     cx: &mut Context<'_, E>,
 ) {
-    if cx.release().is_finalized() {
-        cx.send_or(&BlockerId(owner), &RequireUnblocked { user }, undo);
-    }
+    cx.send_or(&BlockerId(owner), &RequireUnblocked { user }, undo);
 }
 
 /// Why the caller is not to see a user; nothing if they are.

@@ -36,7 +36,6 @@ contract! {
         }
         queries {
             1: Page -> FeedPage,
-            2: PulledAuthors -> PulledAuthorList,
             3: Newest -> NewestPosts,
             4: Sources -> SourceList,
         }
@@ -84,9 +83,6 @@ pub const ITEMS_MAX: u64 = 4_096;
 /// a page must not become a walk through the whole feed because of them.
 pub const EXAMINED_MAX: usize = 1_000;
 
-/// Most authors in one answer to [`PulledAuthors`].
-pub const PULLED_AUTHORS_MAX: usize = 200;
-
 /// Most authors in one answer to [`Newest`] or [`Sources`]: as many as can be asked at once.
 pub const SOURCES_MAX: usize = ASKED_MAX;
 
@@ -133,7 +129,7 @@ pub struct Withdraw {
 }
 
 /// Tells the connected clients of the feed that a post was edited.
-#[data]
+#[data(release = 5)]
 pub struct DeliverEdit {
     /// Who published it.
     pub author: UserId,
@@ -208,7 +204,7 @@ pub struct GapMeasured {
 pub struct Newest {
     /// The page begins with the first post older than this one.
     pub before: PostId,
-    /// The last item of the stream that was read, in cursors of an earlier release: see [`Cursor`].
+    /// Ignored. Nodes of release 4 send this layout.
     pub item: Option<Offset>,
     /// Most posts wanted.
     #[serde(default)]
@@ -289,17 +285,6 @@ pub struct FeedEntry {
     pub post: PostId,
 }
 
-/// Asks which of the authors who are followed have posts that are not pushed.
-#[data]
-pub struct PulledAuthors {}
-
-/// Authors to pull from.
-#[data]
-pub struct PulledAuthorList {
-    /// In the order of their ids, at most [`PULLED_AUTHORS_MAX`].
-    pub authors: Vec<UserId>,
-}
-
 /// Pushes a post into the feeds of all followers, page by page, after what came before it.
 #[data]
 pub struct Spread {
@@ -324,7 +309,7 @@ pub struct SpreadWithdrawn {
 }
 
 /// Tells the feeds of all followers that a post was edited, page by page, after what came before it.
-#[data]
+#[data(release = 5)]
 pub struct SpreadEdit {
     /// Which post of the author.
     pub post: PostId,

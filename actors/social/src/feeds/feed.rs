@@ -8,7 +8,7 @@ use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, Table, data
 
 use crate::feeds::api::{
     AuthorPulled, Deliver, DeliverEdit, DeliverShare, EXAMINED_MAX, FeedEntry, FeedId, FeedPage,
-    Feeds, ITEMS_MAX, PULLED_AUTHORS_MAX, Page, PulledAuthorList, PulledAuthors, Withdraw,
+    Feeds, ITEMS_MAX, Page, Withdraw,
 };
 use crate::feeds::gaps::{self, GapEnds, Gaps, TakenIn};
 use crate::feeds::hidden::{HiddenAuthors, is_hidden};
@@ -17,7 +17,7 @@ use crate::feeds::window::{Arrivals, note_arrival};
 use crate::posts::api::PostId;
 
 /// Items read at once: mostly a page is full after the first of them.
-pub(super) const READ_ITEMS: usize = 101;
+const READ_ITEMS: usize = 101;
 
 /// Most edits among the latest [`READ_ITEMS`] items of the public feed.
 const PUBLIC_EDITS_MAX: usize = 75;
@@ -179,19 +179,6 @@ impl Answer<Page> for Feed {
         }
         let next = pushed.peek().map(|_| before);
         Ok(FeedPage { items, next })
-    }
-}
-
-impl Answer<PulledAuthors> for Feed {
-    fn answer(
-        &self,
-        _: PulledAuthors,
-        view: &Context<'_, Self>,
-    ) -> Result<PulledAuthorList, Never> {
-        let known =
-            view.scan_all::<PulledFrom>(EXAMINED_MAX).into_iter().map(|(author, ())| author);
-        let followed = known.filter(|author| is_followed(*author, view));
-        Ok(PulledAuthorList { authors: followed.take(PULLED_AUTHORS_MAX).collect() })
     }
 }
 

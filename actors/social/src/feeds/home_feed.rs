@@ -3,7 +3,7 @@
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::operation::STEPS_MAX;
-use entity::{Offset, Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::feeds::api::{Cursor, FeedId, HomeFeedError, MeasureGaps, Newest, SOURCES_MAX, Sources};
 use crate::feeds::home_item::HomeItem;
@@ -67,19 +67,19 @@ impl Operation for HomeFeed {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<HomePage, Stop> {
-        let mut cursor = Cursor::read(self.cursor.as_deref())?;
+        let mut cursor = Some(Cursor::read(self.cursor.as_deref())?);
         let feed = FeedId(UserId(cx.account()?));
         let mut hydrated = Hydrated::default();
         let mut steps = 0;
         // A round replaces what turned out to be deleted in the one before.
-        while let Some(before) = cursor
+        while let Some(Cursor(before)) = cursor
             && let Some(limit) = self.limit.left(hydrated.items.len())
             && steps + ROUND_STEPS_MAX + LAST_STEPS <= STEPS_MAX
         {
             let round = Round::read(feed, before, limit, cx)?;
             hydrated.add(&round.candidates, cx)?;
             hydrated.leave_out_repeats();
-            cursor = round.next.map(Cursor::behind);
+            cursor = round.next.map(Cursor);
             steps += round.steps;
         }
         let items = match self.order {
@@ -109,14 +109,11 @@ struct Round {
 impl Round {
     fn read(
         feed: FeedId,
-        before: Cursor,
+        before: PostId,
         limit: PageLimit,
         cx: &mut Operating<'_>,
     ) -> Result<Self, Stop> {
-        let Cursor { pushed, pulled } = before;
-        let is_of_today = pushed == Offset::MAX && pulled != PostId::MIN;
-        let item = (!is_of_today).then_some(pushed);
-        let newest = cx.ask(&feed, &Newest { before: pulled, item, limit })??;
+        let newest = cx.ask(&feed, &Newest { before, item: None, limit })??;
         if newest.is_unmeasured {
             cx.gather(&feed, MeasureGaps {});
         }

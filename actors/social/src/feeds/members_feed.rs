@@ -35,12 +35,12 @@ pub fn members_feed(
     wanted: Wanted<'_>,
     cx: &mut Operating<'_>,
 ) -> Result<HomePage, Stop> {
-    let mut cursor = Cursor::read(wanted.cursor)?;
+    let mut cursor = Some(Cursor::read(wanted.cursor)?);
     let hidden = hidden(&users, cx)?;
     users.retain(|it| !hidden.contains(it));
     let mut hydrated = Hydrated::default();
     for _ in 0..ROUNDS_MAX {
-        let Some(Cursor { pulled: before, .. }) = cursor else { break };
+        let Some(Cursor(before)) = cursor else { break };
         let Some(limit) = wanted.limit.left(hydrated.items.len()) else { break };
         let mut merge = Merge::empty(limit.items());
         let asked = users.iter().map(|it| (*it, before)).collect();
@@ -49,7 +49,7 @@ pub fn members_feed(
         ask(&mut merge, unfinished, limit, cx)?;
         let (candidates, next) = merge.page();
         hydrated.add_own(&candidates, cx)?;
-        cursor = next.map(Cursor::behind);
+        cursor = next.map(Cursor);
     }
     Ok(HomePage { items: hydrated.counted(cx)?, next: cursor })
 }

@@ -10,7 +10,7 @@ use entity::{Answer, Context, Id, Never};
 use crate::feeds::api::{FeedPost, Newest, NewestPosts, SOURCES_MAX, SourceList, Sources};
 use crate::feeds::feed::{Feed, FollowedAuthors};
 use crate::feeds::gaps::{self, ENDLESS, GapEnds};
-use crate::feeds::window::{Window, position};
+use crate::feeds::window::Window;
 use crate::posts::api::PostId;
 
 /// Gaps read at once: mostly the first one ends before the page.
@@ -18,7 +18,7 @@ const READ_GAPS: usize = 32;
 
 impl Answer<Newest> for Feed {
     fn answer(&self, wanted: Newest, view: &Context<'_, Self>) -> Result<NewestPosts, Never> {
-        let before = wanted.item.map_or(wanted.before, |it| position(it, wanted.before, view));
+        let before = wanted.before;
         // One more tells whether the page is the last one.
         let count = wanted.limit.items() + 1;
         let Window { posts, since } = Window::read(before, count, view);

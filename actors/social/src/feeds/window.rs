@@ -13,7 +13,7 @@ use entity::limits::SCAN_ROWS_MAX;
 use entity::{Context, Id, Offset, Table, Time};
 
 use crate::feeds::api::{ITEMS_MAX, MeasureGaps};
-use crate::feeds::feed::{Feed, FeedItem, Pushed, READ_ITEMS, is_shown};
+use crate::feeds::feed::{Feed, FeedItem, Pushed, is_shown};
 use crate::feeds::gaps;
 use crate::posts::api::PostId;
 
@@ -132,18 +132,6 @@ impl Reading {
             }
         }
     }
-}
-
-/// Where a page begins whose cursor is of an earlier release: behind an item of the stream, and behind a post of those
-/// that were pulled, unless all of them had been read.
-pub(super) fn position(item: Offset, pulled: PostId, view: &Context<'_, Feed>) -> PostId {
-    let items = view.read::<Pushed>(item, READ_ITEMS).into_iter();
-    let pushed = items.filter_map(|(_, item)| match item {
-        FeedItem::Post { author, post, .. } => is_shown(author, view).then_some(post),
-        FeedItem::Withdrawn { .. } | FeedItem::Edited { .. } => None,
-    });
-    let pulled = Some(pulled).filter(|it| *it != PostId::MIN);
-    pushed.take(1).chain(pulled).min().unwrap_or(PostId::MAX)
 }
 
 /// All that was pushed and is as new as this post or newer is still there. [`PostId::MIN`] when nothing was ever

@@ -215,7 +215,7 @@ fn check_reader(
     loop {
         let page = view.perform(&Caller::Account(reader.0), &asked)?;
         holds(page.items.len() <= asked.limit.items(), || "a page is too long".to_owned())?;
-        let until = page.next.map_or(PostId::MIN, |it| it.pulled);
+        let until = page.next.map_or(PostId::MIN, |it| it.0);
         holds(until < before, || format!("the feed of {reader} does not go on at {until}"))?;
         let mut shown = BTreeSet::new();
         let part = expected.range(until..before).rev();

@@ -46,7 +46,7 @@ pub struct ActorList {
 }
 
 /// Leaves a suspended actor out of a group that only counts them, or counts them again. A repeat changes nothing.
-#[data]
+#[data(release = 5)]
 pub struct MarkActor {
     /// Names what the actor has done.
     pub notice: Withdraw,
@@ -61,9 +61,7 @@ pub fn mark_actor<E: Entity>(
     is_suspended: bool,
     cx: &mut Context<'_, E>,
 ) {
-    if cx.release().is_finalized() {
-        cx.send(&InboxId(reader), &MarkActor { notice: notice.withdrawn(), is_suspended });
-    }
+    cx.send(&InboxId(reader), &MarkActor { notice: notice.withdrawn(), is_suspended });
 }
 
 impl Handle<MarkActor> for Inbox {

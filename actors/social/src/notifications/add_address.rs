@@ -2,7 +2,6 @@
 
 use base::accounts::api::{
     LABEL_CHARS_MAX, ListSessions, Secret, SessionId, SessionList, UserId, VerifySessionError,
-    is_release_5,
 };
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
@@ -48,10 +47,12 @@ impl Operation for AddAddress {
         let address = address.normalized()?;
         let session = session.filter(|_| address.of_person().is_none());
         let add = AddTarget { address, label, secret: Secret(cx.secret()?) };
-        match session {
-            Some(session) if is_release_5(user, cx)? => add_device(user, session, add, cx),
-            _ => Ok(cx.call(&DispatcherId(user), &add)??),
+        if let Some(session) = session
+            && let Some(view) = cx.if_supported(|cx| add_device(user, session, add.clone(), cx))?
+        {
+            return Ok(view);
         }
+        Ok(cx.call(&DispatcherId(user), &add)??)
     }
 }
 

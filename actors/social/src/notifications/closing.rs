@@ -119,8 +119,8 @@ impl Handle<LeaveAll> for Subscriber {
         for (topic, ()) in cx.scan_all::<JoinedTopics>(TOPICS_MAX) {
             self.handle(LeaveTopic { topic }, cx)?;
         }
-        if cx.release().is_finalized() {
-            cx.send(&TopicName::all().topic(), &Leave { user: cx.key().0 });
+        cx.send(&TopicName::all().topic(), &Leave { user: cx.key().0 });
+        if cx.get::<LeftAllTopic>(&()).is_some() {
             cx.remove::<LeftAllTopic>(&());
         }
 

@@ -119,7 +119,7 @@ pub struct UseResetLink {
 
 /// As [`UseResetLink`], and has the account change its password. Yields the new hash, because a repeat of a request hashes
 /// with another salt.
-#[data]
+#[data(release = 5)]
 pub struct SpendResetLink {
     /// The link.
     pub used: UseResetLink,

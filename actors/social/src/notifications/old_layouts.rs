@@ -6,7 +6,8 @@ use entity::{Id, Time, data};
 use crate::notifications::api::Address;
 use crate::notifications::targets::{SentCode, Target};
 
-base::layouts! {
+base::old_layouts! {
+    written
     pub struct TargetV2(secret, version = 2, previous = TargetV1) for Target {
         address: Address, label: String, secret: Vec<u8>, is_confirmed: bool, code: Option<SentCode>, added_at: Time, registration: Id;
         session_created_at = None

@@ -2,7 +2,7 @@
 
 use base::accounts::api::{
     ChangePassword, Credentials, FindOwner, HandleName, Password, PasswordError,
-    PasswordWrongError, ProfileError, ReadStanding, Secret, Standing, UserId, is_release_5,
+    PasswordWrongError, ProfileError, ReadStanding, Secret, Standing, UserId,
 };
 use base::outcome::{PARTLY_DONE, partly_done};
 use entity::route::Of;
@@ -131,11 +131,10 @@ impl Operation for RedeemResetLink {
         let from = cx.ask(user, &Credentials {})?.or(Err(ResetLinkError::Invalid))?;
         let (dispatcher, used) = (DispatcherId(*user), UseResetLink { digest: secret.digest() });
         let mut change = ChangePassword { from, to };
-        if is_release_5(*user, cx)? {
-            change.to =
-                cx.call(&dispatcher, &SpendResetLink { used, change: change.clone() })??;
-        } else {
-            cx.call(&dispatcher, &used)??;
+        let spend = SpendResetLink { used: used.clone(), change: change.clone() };
+        match cx.if_supported(|cx| cx.call(&dispatcher, &spend))? {
+            Some(to) => change.to = to?,
+            None => cx.call(&dispatcher, &used)??,
         }
         // From release 5 on the dispatcher sends this too, but the next request may come sooner. The first of the two counts.
         if let Err(refusal) = cx.call(user, &change)?

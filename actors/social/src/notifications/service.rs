@@ -4,7 +4,7 @@ use base::accounts::api::{
     AccountClosed, AccountOpened, PasswordChanged, SessionsEnded, StandingChanged, UserId,
 };
 use entity::route::Of;
-use entity::{Method, Permission, Release, Route, Service};
+use entity::{Method, Permission, Route, Service};
 use files::videos::api::{VideoEnded, VideoState};
 
 use crate::blocks::api::{UserBlocked, UserHidden, UserShown};
@@ -13,11 +13,11 @@ use crate::notifications::access::POST;
 use crate::notifications::add_address::{AddAddress, ConfirmAddress};
 use crate::notifications::api::{
     Announce, ArchiveNotification, COMMENT, Category, CeaseToSend, DeleteTemplate, DispatcherId,
-    EmptyInbox, EndDevices, EndTopic, HideActor, IgnoreAuthor, InboxId, Join, JoinTopic, LeaveAll,
-    LeaveTopic, ListAuthors, ListDeliveries, ListTargets, ListTemplates, ListTopics, MarkAllRead,
-    MarkOpened, MarkRead, MarkSeen, NoteFollows, Notice, NotificationId, Notify, ReadPreferences,
-    RemoveTarget, SetPreferences, SetTemplate, ShowActor, Subject, SubscriberId, Told, TopicId,
-    TopicName, VoidResetLinks, WithdrawGroups,
+    EmptyInbox, EndDevices, EndTopic, HideActor, IgnoreAuthor, InboxId, JoinAllTopic, JoinTopic,
+    LeaveAll, LeaveTopic, ListAuthors, ListDeliveries, ListTargets, ListTemplates, ListTopics,
+    MarkAllRead, MarkOpened, MarkRead, MarkSeen, NoteFollows, Notice, NotificationId, Notify,
+    ReadPreferences, RemoveTarget, SetPreferences, SetTemplate, ShowActor, Subject, SubscriberId,
+    Told, TopicId, VoidResetLinks, WithdrawGroups,
 };
 use crate::notifications::broadcast::{Broadcast, ReadBroadcasts};
 use crate::notifications::channel::NotificationsChannel;
@@ -51,9 +51,7 @@ pub fn service() -> Service {
         .setting::<StrangerPushes>()
         .setting::<StrangerMails>()
         .setting::<StrangerTexts>()
-        .on_since(Release::NEWEST, |it: &AccountOpened| {
-            vec![(TopicName::all().topic(), Join { user: it.user })]
-        })
+        .on(|it: &AccountOpened| vec![(SubscriberId(it.user), JoinAllTopic {})])
         .on(|it: &SessionsEnded| vec![(DispatcherId(it.user), EndDevices { ended: *it })])
         .on(|it: &PasswordChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
         .on(|it: &StandingChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])

@@ -91,7 +91,7 @@ impl Handle<JoinTopic> for Subscriber {
 impl Handle<LeaveTopic> for Subscriber {
     fn handle(&mut self, leave: LeaveTopic, cx: &mut Cx<'_>) -> Result<(), Never> {
         cx.remove::<JoinedTopics>(&leave.topic);
-        if leave.topic == TopicName::all() && is_in_all_topic(cx) {
+        if leave.topic == TopicName::all() {
             cx.put::<LeftAllTopic>(&(), &());
         }
         let user = cx.key().0;

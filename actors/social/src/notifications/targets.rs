@@ -63,7 +63,7 @@ pub struct Target {
 }
 
 /// Registers a device that ends with a session.
-#[data]
+#[data(release = 5)]
 pub struct AddSessionDevice {
     /// The device.
     pub add: AddTarget,
@@ -72,7 +72,7 @@ pub struct AddSessionDevice {
 }
 
 /// Removes the devices of a session that was ended, or all devices if all sessions were.
-#[data]
+#[data(release = 5)]
 pub struct EndDevices {
     /// What has ended.
     pub ended: SessionsEnded,

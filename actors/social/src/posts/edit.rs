@@ -81,7 +81,7 @@ pub struct ChangePost {
 }
 
 /// Changes a post as [`ChangePost`] does, and gives it a smaller audience. A repeat changes nothing.
-#[data]
+#[data(release = 5)]
 pub struct NarrowPost {
     /// What else changes.
     pub change: ChangePost,
@@ -120,9 +120,6 @@ impl Handle<NarrowPost> for Author {
         cx: &mut Context<'_, Self>,
     ) -> Result<PostView, PublishError> {
         let NarrowPost { change, visibility, answered } = narrow;
-        if !cx.release().is_finalized() {
-            return Err(PublishError::NotFinalized);
-        }
         let post = change.post;
         let before = stored(post, cx).ok_or(PublishError::Unknown)?;
         if visibility.at_most(before.visibility()) != visibility {
@@ -206,14 +203,14 @@ impl Author {
         if !row.is_public() {
             cx.send_many(public_feed(before, cx), &Withdraw { author, post });
         }
-        if !row.is_in_feeds(author) {
+        if row.is_in_feeds(author) {
+            cx.send_many(public_feed(row, cx), &DeliverEdit { author, post });
+            self.deliver_edit(post, cx);
+        } else {
             self.post_count -= 1;
             cx.remove::<Archive>(&post);
             cx.remove::<Pins>(&post);
             self.withdraw_for_good(post, cx);
-        } else if cx.release().is_finalized() {
-            cx.send_many(public_feed(row, cx), &DeliverEdit { author, post });
-            self.deliver_edit(post, cx);
         }
     }
 }

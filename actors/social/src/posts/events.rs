@@ -68,7 +68,7 @@ pub struct PostDeleted {
 }
 
 /// An edit has given a post a smaller audience.
-#[data]
+#[data(release = 5)]
 pub struct PostNarrowed {
     /// Who has published it.
     pub author: UserId,

@@ -17,14 +17,14 @@ use crate::reactions::api::{Restrict, Unrestrict};
 type Cx<'a> = Context<'a, Author>;
 
 /// Keeps the author's public posts to followers while the account is locked, or shows them again. A repeat changes nothing.
-#[data]
+#[data(release = 5)]
 pub struct SetLocked {
     /// Whether the account is locked.
     pub is_locked: bool,
 }
 
 /// Spreads a lock, or its end, over a page of posts. Authors send this to themselves.
-#[data]
+#[data(release = 5)]
 pub struct SweepLock {
     /// What it spreads. It ends when a sweep in the other direction has begun.
     pub is_locked: bool,

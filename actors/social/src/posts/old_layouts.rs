@@ -11,7 +11,8 @@ use crate::posts::api::{
 };
 use crate::posts::post::{Details, Post};
 
-base::layouts! {
+base::old_layouts! {
+    written
     pub struct ChangePostV1 for ChangePost {
         post: PostId, body: Option<String>, mentions: Vec<Mention>, warning: Patched<String>, custom: Patched<Custom>;
         if_match = None

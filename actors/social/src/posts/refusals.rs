@@ -17,7 +17,8 @@ refusals! {
         WarningBlank => 422 "post_warning_blank" "The content warning has no visible character; write something, or give none.",
         MentionCount { count: u64 } => 422 "post_mention_count" "The post mentions {count} accounts; mention at most {MENTIONS_MAX}.",
         Unknown => 404 "post_unknown" "There is no such post; it may have been deleted.",
-        NotFinalized => 409 "cluster_not_finalized" "This works once the upgrade of the cluster is finalized; operators do that with `roost finalize`.",
+        #[retired]
+        NotFinalized => 409 "cluster_not_finalized" "The cluster was being upgraded; send a new request.",
         EditsFull => 409 "post_edits_full" "The post was edited {EDITS_MAX} times; publish a new one.",
         AttachmentCount { count: u64 } => 422 "post_attachment_count" "The post has {count} attachments; attach at most {ATTACHMENTS_MAX}.",
         NotPublic => 409 "post_not_public" "The post is not public: it cannot be quoted.",

@@ -22,7 +22,7 @@ pub struct Restrict {
 }
 
 /// Undoes [`Restrict`], because the author's account was unlocked.
-#[data]
+#[data(release = 5)]
 pub struct Unrestrict {}
 
 /// Takes the comment out of its thread for good, because the author of a post above it wants that.

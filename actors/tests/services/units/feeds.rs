@@ -27,45 +27,32 @@ mod channel {
 }
 
 mod cursor {
-    use entity::{Id, Offset};
+    use entity::Id;
     use social::feeds::api::Cursor;
     use social::feeds::cursor::NoCursor;
     use social::posts::api::PostId;
 
     #[test]
     fn a_cursor_comes_back_from_its_text() {
-        let middle = Cursor { pushed: Offset(7), pulled: PostId(Id(9)) };
-        for cursor in [Cursor::START, middle, Cursor::END] {
-            assert_eq!(cursor.to_string().parse(), Ok(cursor));
-        }
-        assert_eq!(middle.to_string(), "7-00000000000000000000000009");
+        let (cursor, text) =
+            (Cursor(PostId(Id(9))), "18446744073709551615-00000000000000000000000009");
+        assert_eq!((cursor.to_string(), text.parse()), (text.to_owned(), Ok(cursor)));
     }
 
     #[test]
     fn arbitrary_input_is_the_one_text_of_a_cursor_or_refused() {
-        fuzz::target("cursor").seeds([Cursor::START.to_string(), Cursor::END.to_string()]).run(
-            |bytes| {
-                let text = String::from_utf8_lossy(bytes);
-                if let Ok(cursor) = text.parse::<Cursor>() {
-                    assert_eq!(cursor.to_string(), text);
-                }
-            },
-        );
+        fuzz::target("cursor").seeds([Cursor(PostId::MAX).to_string()]).run(|bytes| {
+            let text = String::from_utf8_lossy(bytes);
+            if let Ok(cursor) = text.parse::<Cursor>() {
+                assert_eq!(cursor.to_string(), text);
+            }
+        });
     }
 
     #[test]
     fn other_texts_are_refused() {
-        let id = Id(9);
-        let cases = [
-            String::new(),
-            "7".into(),
-            "7-".into(),
-            format!("-{id}"),
-            format!("+7-{id}"),
-            format!("07-{id}"),
-            format!("7-{id}-"),
-            format!("18446744073709551616-{id}"),
-        ];
+        let (id, max) = (Id(9), u64::MAX);
+        let cases = [String::new(), format!("{max}-"), format!("7-{id}"), format!("{max}-{id}-")];
         for text in cases {
             assert_eq!(text.parse::<Cursor>(), Err(NoCursor), "{text}");
         }

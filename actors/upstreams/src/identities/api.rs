@@ -136,11 +136,11 @@ pub struct UseTicket {
 }
 
 /// As [`UseTicket`], and has the account list the identity. If that refuses, the ticket is valid again.
-#[data]
+#[data(release = 5)]
 pub struct LinkTicket(pub UseTicket);
 
 /// Undoes a [`LinkTicket`] that the account has refused, or the [`UseTicket`] of an account that has not opened.
-#[data]
+#[data(release = 5)]
 pub struct RestoreTicket {
     /// The ticket as it was.
     pub ticket: Ticket,
@@ -149,7 +149,7 @@ pub struct RestoreTicket {
 }
 
 /// As [`UseTicket`], and gives the account a temporary password.
-#[data]
+#[data(release = 5)]
 pub struct TradeTicket {
     /// The ticket and its account.
     pub used: UseTicket,
@@ -158,7 +158,7 @@ pub struct TradeTicket {
 }
 
 /// Notes a temporary password as [`NoteGeneratedPassword`] does, and has the account take it.
-#[data]
+#[data(release = 5)]
 pub struct SetTemporaryPassword(pub ReplacePasswordHash);
 
 /// Forgets a ticket that has expired. The identity sends this to itself.

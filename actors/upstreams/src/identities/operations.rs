@@ -3,7 +3,7 @@
 use base::accounts::api::{
     AdmissionError, AdmitSession, Digest, EndSession, FactorCode, FactorCodeError, LABEL_CHARS_MAX,
     LoggedIn, Password, PasswordWrongError, Profile, ProfileError, Proof, Secret, StartSession,
-    StartSessionError, Token, UserId, is_release_5,
+    StartSessionError, Token, UserId,
 };
 use base::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use entity::digest::{hex, sha256};
@@ -11,8 +11,8 @@ use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::identities::api::{
     AddIdentity, IDENTITIES_MAX, IdentityError, IdentityId, IdentityOwnerId, IssueTicket,
-    LinkTicket, LinkedIdentity, ListIdentities, ReadTicket, SpendNonce, TICKET_COOKIE, Ticket,
-    UseTicket,
+    LinkTicket, LinkedIdentity, ListIdentities, ReadTicket, RestoreTicket, SpendNonce,
+    TICKET_COOKIE, Ticket, UseTicket,
 };
 use crate::identities::registration::complete_registration;
 
@@ -128,7 +128,7 @@ impl Operation for LinkIdentity {
         }
 
         let spend = UseTicket { digest, user };
-        if !is_release_5(user, cx)? {
+        if !restores_tickets(cx)? {
             cx.call(&identity, &spend)??;
             cx.call(&owner, &AddIdentity(shown.clone()))?.map_err(partly_done)?;
             return Ok(shown);
@@ -145,6 +145,12 @@ impl Operation for LinkIdentity {
         })?;
         Ok(shown)
     }
+}
+
+/// Whether a spent ticket comes back if what it was spent on fails. In a cluster of release 4 it does not, and an
+/// operation sends each command itself.
+pub(super) fn restores_tickets(cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    Ok(cx.if_supported(Operating::require::<RestoreTicket>)?.is_some())
 }
 
 /// The identity and the secret in the cookie with the ticket.

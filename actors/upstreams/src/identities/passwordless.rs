@@ -5,7 +5,7 @@
 
 use base::accounts::api::{
     Credentials, CredentialsError, Password, PasswordHash, ProfileError, ReplacePasswordHash,
-    UserId, is_release_5,
+    UserId,
 };
 use base::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use entity::digest::{hex, sha256};
@@ -16,7 +16,7 @@ use crate::identities::api::{
     PasswordlessError, ReadGeneratedPasswords, SetTemporaryPassword, Ticket, TradeTicket,
     UnlinkIdentity, UnlinkSpareIdentity, UseTicket,
 };
-use crate::identities::operations::{owner, read_ticket};
+use crate::identities::operations::{owner, read_ticket, restores_tickets};
 
 /// Asks whether the caller's account has a password.
 #[data]
@@ -81,7 +81,7 @@ impl Operation for IssueTemporaryPassword {
 
         let IssueTicket { digest, shown } = ticket.issued;
         let spend = UseTicket { digest, user };
-        if is_release_5(user, cx)? {
+        if restores_tickets(cx)? {
             let password =
                 SetTemporaryPassword(ReplacePasswordHash { from: from.clone(), to: hash });
             cx.call(&shown.identity, &TradeTicket { used: spend, password })??;

@@ -5,13 +5,15 @@ use std::marker::PhantomData;
 
 use base::accounts::api::{
     Applicant, Close, Credentials, Digest, FindOwner, HandleName, LABEL_CHARS_MAX, Password,
-    PasswordHash, Register, RegisterError, RegistrationMode, ReleaseHandle, UserId, is_release_5,
+    PasswordHash, Register, RegisterError, RegistrationMode, ReleaseHandle, UserId,
 };
 use base::outcome::partly_done;
 use base::sagas::api::Saga;
 use entity::digest::sha256;
 use entity::route::INVALID_INPUT;
-use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, Time};
+use entity::{
+    MaybeNew, Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, Time,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +22,7 @@ use crate::identities::api::{
     NoteGeneratedPassword, NoteRegistration, PasswordlessError, ReadIdentityUser, ReadRegistration,
     RestoreTicket, Ticket, UnlinkAllIdentities, UseTicket,
 };
-use crate::identities::operations::{owner, read_ticket, ticket_cookie};
+use crate::identities::operations::{owner, read_ticket, restores_tickets, ticket_cookie};
 
 /// Registers a user and logs them in.
 #[derive(Clone, Deserialize, JsonSchema, Serialize)]
@@ -59,6 +61,8 @@ pub fn register_openly(services: &mut [Service]) {
     register_with::<Register>(services);
 }
 
+impl<O> MaybeNew for Registration<O> {}
+
 impl<O: RegistrationMode> Operation for Registration<O> {
     type Reply = O::Reply;
 
@@ -82,7 +86,7 @@ impl<O: RegistrationMode> Operation for Registration<O> {
             return Err(PasswordlessError::Registered.into());
         }
         let identity = ticket.issued.shown.identity;
-        if is_release_5(UserId(identity.0), cx)? {
+        if restores_tickets(cx)? {
             let link = |applicant: &Applicant, saga| link(&ticket, applicant, saga);
             let result = register(note.password(cx)?).run_with(&link, cx);
             if result.as_ref().err() == Some(&RegisterError::HandleTaken.into()) {

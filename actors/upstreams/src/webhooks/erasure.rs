@@ -24,7 +24,7 @@ pub struct ErasedPayloads {
 }
 
 /// Asks which texts the deliveries on one page of the log have.
-#[data]
+#[data(release = 5)]
 pub struct ListPayloadSources {
     /// The lowest id.
     pub from: Id,
@@ -51,7 +51,7 @@ pub struct PayloadSources {
 }
 
 /// Removes deliveries. Unknown ones are skipped.
-#[data]
+#[data(release = 5)]
 pub struct RemovePayloads {
     /// At most [`BATCH_MAX`].
     pub deliveries: Vec<Id>,
