@@ -25,8 +25,6 @@ pub struct Permission {
     pub named: &'static [&'static str],
     /// Whether the audit log leaves out the parts of the path.
     pub hides_path: bool,
-    /// Whether it creates a key that would outlast the key of its request. Only the operator token opens it then.
-    pub creates_independent_key: bool,
 }
 
 /// How the audit log treats the requests to a route. Only [`Audit::WithReads`] and [`Audit::Access`] record a `GET`.
@@ -57,15 +55,7 @@ impl Permission {
     /// For keys with a scope.
     pub const fn of(scope: &'static str) -> Self {
         let (scope, audit) = (Some(scope), Audit::Required);
-        Self {
-            scope,
-            readers: &[],
-            resource: None,
-            audit,
-            named: &[],
-            hides_path: false,
-            creates_independent_key: false,
-        }
+        Self { scope, readers: &[], resource: None, audit, named: &[], hides_path: false }
     }
 
     /// Opens `GET` to [`READ_ONLY`]. The reply must hold no secret and no private data.
@@ -91,11 +81,6 @@ impl Permission {
     /// Keeps a secret in the path out of the audit log.
     pub const fn hiding_path(self) -> Self {
         Self { hides_path: true, ..self }
-    }
-
-    /// For routes that create a key outside the keyring's scoped keys, which cannot end with its creator.
-    pub const fn creating_independent_key(self) -> Self {
-        Self { creates_independent_key: true, ..self }
     }
 
     /// For changes that repair a cluster without a quorum or with full disks.

@@ -24,7 +24,7 @@ use crate::delegation::{audited, unsupported};
 use crate::driver::Drive;
 use crate::endpoint::Endpoint;
 use crate::idempotency::IdempotencyKey;
-use crate::keys::{ApiKey, check_key, key_id, scope_missing};
+use crate::keys::{ApiKey, check_key, is_key, scope_missing};
 use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{TOKEN_EXPIRED, late};
@@ -147,7 +147,7 @@ impl Gateway {
             }
             Credentials::Key(..) | Credentials::Public(_) => None,
         };
-        if let Some(secret) = token.filter(|it| key_id(it).is_some()) {
+        if let Some(secret) = token.filter(|it| is_key(it)) {
             let key = Box::pin(self.keys().verify(secret)).await?;
             return Ok((self.caller_of_key(entry, &key)?, Some(Box::new(key))));
         }
@@ -388,11 +388,11 @@ impl Pass {
         } else {
             recorder.begin(self.author(), named, permission, input).await?
         };
-        let result = match self.key().filter(|_| is_read) {
+        let result = match self.key().zip(self.token.as_deref()).filter(|_| is_read) {
             // A long poll ends with its key.
-            Some(key) => tokio::select! {
+            Some((key, secret)) => tokio::select! {
                 biased;
-                problem = gateway.keys().ended(key) => Err(problem),
+                problem = gateway.keys().ended(key, secret) => Err(problem),
                 result = running => result,
             },
             None => running.await,

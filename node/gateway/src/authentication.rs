@@ -17,7 +17,7 @@ use futures::future::BoxFuture;
 use runtime::client::Client;
 
 use crate::cookie;
-use crate::keys::{KeyCache, key_id};
+use crate::keys::{KeyCache, is_key};
 use crate::middleware::HEADER_BYTES_MAX;
 use crate::problem::{NOT_FOUND, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
 
@@ -134,7 +134,7 @@ impl Authenticator {
         if self.operator.is(text) {
             return Ok(Caller::Operator);
         }
-        if key_id(text).is_some() {
+        if is_key(text) {
             let key = Box::pin(self.keys.verify(text)).await?;
             return Ok(if key.has_scope(ALL) { Caller::Operator } else { Caller::Anyone });
         }

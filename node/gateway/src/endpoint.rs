@@ -16,7 +16,7 @@ use crate::admission::Target;
 use crate::fields::{Fields, Shape, shape};
 use crate::idempotency::{SentKey, fingerprint, fingerprint_at, sent_key};
 use crate::json;
-use crate::keys::{API_KEY_HEADER, key_id};
+use crate::keys::{API_KEY_HEADER, is_key};
 use crate::limiter::Visitor;
 use crate::open_schemas::open;
 use crate::paging::Paging;
@@ -128,10 +128,10 @@ impl Endpoint {
         Ok(key.map(|it| it.under(api_key.as_bytes())))
     }
 
-    /// Makes a key of the keyring in `X-Api-Key` the token of the request. The operation verifies only its own keys.
+    /// Makes a key in `X-Api-Key` the token of the request. Any other value is left to the operation.
     pub(crate) fn take_key(&self, head: &mut Parts) {
         let secret = self.api_key(&head.headers).and_then(|it| it.to_str().ok());
-        if let Some(secret) = secret.filter(|it| key_id(it).is_some()) {
+        if let Some(secret) = secret.filter(|it| is_key(it)) {
             let visitor = Visitor::of(head).with_token(secret);
             head.extensions.insert(visitor);
             head.headers.remove(API_KEY_HEADER);

@@ -135,7 +135,7 @@ pub(crate) fn document(
                 "operator": { "type": "http", "scheme": "bearer", "description":
                     "The operator's token, which `roost token` prints, or a key with one of the operation's `x-scopes`." },
                 "server_api": { "type": "apiKey", "in": "header", "name": "X-API-Key", "description":
-                    "A key with the scope `realtime`, or the one that the setting `api_key_file` names." },
+                    "A key with the scope `realtime`." },
             },
         },
     });

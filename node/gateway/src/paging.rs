@@ -57,8 +57,8 @@ enum Source {
 /// The part of a list that a client wants.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Wanted {
-    limit: Option<PageLimit>,
-    cursor: Option<Id>,
+    pub(crate) limit: Option<PageLimit>,
+    pub(crate) cursor: Option<Id>,
 }
 
 impl Paging {
@@ -168,6 +168,19 @@ impl Paging {
         reply.insert(NEXT.to_owned(), next.as_deref().unwrap_or(own));
         raw(&reply)
     }
+}
+
+/// The parameters of a page of a part that cuts its list itself, by ids.
+pub(crate) fn own_parameters() -> Value {
+    let limit =
+        format!("Most items wanted: 1 to {PAGE_ITEMS_MAX}, {PAGE_ITEMS_MAX} when not given.");
+    let all = [
+        (CURSOR, schema::<Id>("The `next` of the page before.")),
+        (LIMIT, schema::<PageLimit>(&limit)),
+    ];
+    json!(all.map(
+        |(name, schema)| json!({ "name": name, "in": "query", "required": false, "schema": schema })
+    ))
 }
 
 fn raw<T: Serialize + ?Sized>(value: &T) -> Box<RawValue> {

@@ -18,17 +18,15 @@ use gateway::part::{Mount, OpenError, Part};
 use rig::{Rig, ask, quick};
 use serde::Deserialize;
 use serde_json::json;
-use testkit::{curl_signed, folder};
+use testkit::curl_signed;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
+use crate::access::keys::Key;
 use crate::socket::Socket;
 
 /// Requests that the rule allows in an hour. Making an access key may take one.
 const LIMIT: usize = 2;
-
-/// The key of the server API.
-const API_KEY: &str = "a key that is long enough";
 
 fn limited(by: &str) -> Config {
     let rule = format!("name = 'few'\nlimit = {LIMIT}\nwindow_seconds = 3600\nby = ['{by}']");
@@ -99,12 +97,9 @@ async fn a_rule_by_account_or_token_refuses_a_request_of_each_protocol() {
 
 #[tokio::test]
 async fn a_rule_by_token_refuses_the_server_api() {
-    let file = folder("door-api").join("key");
-    std::fs::write(&file, API_KEY).unwrap();
-    let rig =
-        Rig::start(&limited("token").with("realtime", "api_key_file", file.display().to_string()))
-            .await;
-    let asked = ask("POST /api/info").header(format!("X-API-Key: {API_KEY}")).json("{}");
+    let rig = Rig::start(&limited("token")).await;
+    let key = Key::new(&rig, &["realtime"]).await.secret;
+    let asked = ask("POST /api/info").header(format!("X-API-Key: {key}")).json("{}");
     check("server API", "too_many_requests", async || {
         rig.send(asked.clone()).await.text().to_owned()
     })

@@ -144,13 +144,11 @@ async fn one_task_finds_it_out_for_all_and_ends_with_the_last() {
 #[tokio::test]
 async fn the_console_shows_notices_and_manages_keys() {
     let rig = rig().await;
-    for (route, body) in [
-        ("POST /v2/stores", r#"{"store":"jobs","layout":"single","durability":"durable"}"#),
-        ("POST /v2/stores/jobs/access-keys", r#"{"label":"<b>workers</b>","is_read_only":true}"#),
-    ] {
-        let answer = rig.send(ask(route).token(&rig.operator).json(body)).await;
-        assert!(answer.status < 300, "{answer:?}");
-    }
+    let key = r#"{"name":"workers","scopes":["stores:jobs:read"]}"#;
+    assert_eq!(
+        rig.send(ask("POST /v2/operator/keys").token(&rig.operator).json(key)).await.status,
+        200
+    );
     let pause = ask("PUT /v2/operator/pause").token(&rig.operator).json(r#"{"is_paused":true}"#);
     assert_eq!(rig.send(pause).await.json()["is_paused"], true);
     let Some(found) = browse("keys.mjs", &[&rig.url(), &rig.operator]).await else { return };

@@ -4,14 +4,15 @@
 
 use data_encoding::BASE64URL_NOPAD;
 use entity::digest::sha256;
-use rig::{Answer, Rig, ask, quick, rig};
+use rig::{Answer, Rig, ask, quick};
 use serde_json::{Value, json};
 use testkit::folder;
 use tokio_tungstenite::tungstenite::Message;
 
+use crate::access::keys::Key;
 use crate::socket::Socket;
 
-const KEY: &str = "the key of the server API, and of tokens";
+const KEY: &str = "the key that signs the tokens";
 
 const NAMESPACES: [&str; 4] = [
     "name = 'room'\nhistory_size = 50\nhistory_ttl = '1h'\nforce_recovery = true\npresence = true
@@ -23,18 +24,17 @@ const NAMESPACES: [&str; 4] = [
 ];
 
 async fn start(name: &str) -> Rig {
-    let file = folder(name).join("api.key");
+    let file = folder(name).join("tokens.key");
     std::fs::write(&file, format!("{KEY}\n")).expect("it is ours");
     let file = file.display().to_string();
-    let config = quick().with("realtime", "api_key_file", file.clone());
-    let config = config.with("realtime", "token_hmac_secret_file", file);
+    let config = quick().with("realtime", "token_hmac_secret_file", file);
     Rig::start(&NAMESPACES.iter().fold(config, |it, table| it.with_table("namespaces", table)))
         .await
 }
 
 async fn post(rig: &Rig, method: &str, body: &str) -> Answer {
-    rig.send(ask(&format!("POST /api/{method}")).header(format!("X-API-Key: {KEY}")).json(body))
-        .await
+    let key = format!("X-API-Key: {}", rig.operator);
+    rig.send(ask(&format!("POST /api/{method}")).header(key).json(body)).await
 }
 
 async fn call(rig: &Rig, method: &str, fields: Value) -> Value {
@@ -70,12 +70,13 @@ async fn recover(rig: &Rig, offset: u64) -> (bool, usize) {
 #[tokio::test]
 async fn the_server_api_is_closed_without_its_key() {
     let info = |header: &str| ask("POST /api/info").header(header).json("{}");
-    assert_eq!(rig().await.send(info("X-API-Key: ")).await.status, 404);
     let rig = start("api-closed").await;
-    for header in ["X-Other: 1", "X-API-Key: ", "X-API-Key: the key"] {
-        assert_eq!(rig.send(info(header)).await.code(), "token_invalid", "{header}");
+    for (header, status) in [("X-Other: 1", 404), ("X-API-Key: ", 404), ("X-API-Key: the key", 401)]
+    {
+        assert_eq!(rig.send(info(header)).await.status, status, "{header}");
     }
-    assert_eq!(rig.send(info(&format!("Authorization: apikey {KEY}"))).await.status, 200);
+    let key = Key::new(&rig, &["realtime"]).await.secret;
+    assert_eq!(rig.send(info(&format!("Authorization: apikey {key}"))).await.status, 200);
     let order = json!({ "session": "orders", "data": "{}" }).to_string();
     assert_eq!(rig.send(ask("POST /emulation").json(order)).await.status, 404);
 }
@@ -196,7 +197,7 @@ async fn presence_lists_more_subscribers_than_fit_an_update_or_a_page() {
 #[tokio::test]
 async fn the_server_api_has_its_older_forms_and_error_statuses() {
     let rig = start("api-forms").await;
-    let key = KEY.replace(' ', "+");
+    let key = Key::new(&rig, &["realtime"]).await.secret;
     let lines = r#"{"id":7,"method":"publish","params":{"channel":"room:1","data":1}}
         {"method":6,"params":{"channel":"other:1"}}"#;
     let answer = rig.send(ask(&format!("POST /api?api_key={key}")).json(lines)).await;

@@ -14,7 +14,7 @@ const USER_ROUTES: [&str; 4] =
 /// run itself, or have the node connect to generated hosts.
 const OPERATOR_ROUTES: [&str; 2] = [
     "--include-name-regex",
-    "^GET /v2/operator/|/v2/operator/(alert-rules|api-keys|blocked-suggestions|flags|notifications/templates|\
+    "^GET /v2/operator/|/v2/operator/(alert-rules|blocked-suggestions|flags|notifications/templates|\
      reserved-handles|schedule-preview|silences)",
 ];
 

@@ -46,8 +46,7 @@ roost() {
 "#;
 
 /// Files that the commands name.
-const FILES: [(&str, &[u8]); 5] = [
-    ("api.key", b"the key of the server API"),
+const FILES: [(&str, &[u8]); 4] = [
     ("follows.txt", b"1 2\n"),
     ("posts.csv", b"post\nHello\n"),
     ("roost.toml", b"secret_file = \"data/secret\"\n"),
@@ -65,8 +64,7 @@ fn a_node_starts_with_the_sample_settings() {
 #[test]
 fn the_commands_of_the_manual_work() {
     let folder = folder();
-    let realtime = format!("{{api_key_file = '{}'}}", folder.join("api.key").display());
-    let settings = [("REALTIME", &*realtime), ("NAMESPACES", "[{name = 'room'}]")];
+    let settings = [("NAMESPACES", "[{name = 'room'}]")];
     let cluster = Cluster::with("manual", 1, &settings);
     fs::copy(cluster.secret(), folder.join("data/secret")).expect("both are ours");
     let node = cluster.url("n1").replace("http://", "");

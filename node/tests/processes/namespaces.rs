@@ -20,21 +20,22 @@ fn clients_and_back_ends_of_centrifugo_work_across_nodes() {
     let file = concat!(env!("CARGO_TARGET_TMPDIR"), "/namespaces.secret");
     fs::write(file, SECRET).expect("it is ours");
     let realtime = format!(
-        "{{api_key_file = '{file}', token_hmac_secret_file = '{file}', presence_ttl = '6s', \
+        "{{token_hmac_secret_file = '{file}', presence_ttl = '6s', \
          expired_close_delay = '3s'}}"
     );
     let mut cluster =
         Cluster::with("namespaces", 3, &[("REALTIME", &realtime), ("NAMESPACES", NAMESPACES)]);
+    let key = cluster.operate(&["keys", "create", "back-end", "--scope", "realtime"]);
     let urls = ["n1", "n2", "n3"].map(|it| cluster.url(it));
     let in_javascript = Follower::start("ROOST_TEST_CENTRIFUGE_JS", |modules| {
         let mut command = Command::new("node");
         command.args(["--experimental-eventsource", &script("namespaces.mjs"), modules, SECRET]);
-        command.args(&urls).args(IN_JAVASCRIPT.map(|it| it.join("-")));
+        command.arg(key.trim()).args(&urls).args(IN_JAVASCRIPT.map(|it| it.join("-")));
         command
     });
     let in_python = Follower::start("ROOST_TEST_CENTRIFUGE_PYTHON", |python| {
         let mut command = Command::new(python);
-        command.args([&script("namespaces.py"), SECRET]).args(&urls);
+        command.args([&script("namespaces.py"), SECRET, key.trim()]).args(&urls);
         command
     });
     if let Some(mut program) = in_javascript {

@@ -1,4 +1,4 @@
-//! `roost stores`: an operator creates a store and an access key, a Redis client uses them, and both are deleted.
+//! `roost stores`: an operator creates a store, a Redis client uses it, and it is deleted.
 
 use std::os::unix::fs::MetadataExt;
 use std::process::Command;
@@ -23,8 +23,22 @@ fn store_row(text: &str, name: &str) -> String {
     rest.to_owned()
 }
 
+/// The URL of a store, with a new key.
+fn store_url(cluster: &Cluster, store: &str) -> String {
+    let key = cluster.operate(&["keys", "create", store, "--scope", &format!("stores:{store}")]);
+    let ports = format!("{}/v2/operator/store-ports", cluster.url("n1"));
+    let curl = ["-sf", "--noproxy", "*", "--oauth2-bearer", cluster.operator(), &ports];
+    let ports = Command::new("curl").args(curl).output().expect("curl is installed").stdout;
+    let ports: Value = serde_json::from_slice(&ports).expect("it is JSON");
+    format!(
+        "redis://{store}:{}@{}",
+        key.trim(),
+        ports["ports"][0]["address"].as_str().expect("it is on")
+    )
+}
+
 #[test]
-fn operators_manage_stores_and_their_access_keys() {
+fn operators_manage_stores() {
     let cluster = Cluster::with("store-commands", 1, &[("STORES", r#"{listen = "127.0.0.1:0"}"#)]);
     let stores = |words: &str| cluster.operate(&words.split(' ').collect::<Vec<_>>());
     let created = stores("stores create jobs --layout sharded");
@@ -33,8 +47,7 @@ fn operators_manage_stores_and_their_access_keys() {
     let changed = stores("stores set cache --memory-mib 3");
     assert_eq!(store_row(&changed, "cache"), "single volatile 0 0 B 3.0 MiB - lfu 0");
 
-    let key = stores("stores create-key cache --label workers");
-    let [id, url] = ["id", "url"].map(|it| line(&key, it).expect(&key));
+    let url = store_url(&cluster, "cache");
     let mut client = Client::open(url).and_then(|it| it.get_connection()).expect("it is a URL");
     let () = client.set("a", "1").expect("the key may write");
     let values = ["a", "b"].map(|it| client.get::<_, Option<u8>>(it).expect("it may read"));
@@ -44,14 +57,6 @@ fn operators_manage_stores_and_their_access_keys() {
         row.starts_with("single volatile 1 ") && row.ends_with(" 3.0 MiB 50.0 % lfu 0")
     });
 
-    let reader = stores("stores create-key cache --read-only --json");
-    let reader: Value = serde_json::from_str(&reader).expect("it is JSON");
-    assert_eq!(reader["urls"].as_array().map(Vec::len), Some(1), "{reader}");
-    let row = line(&stores("stores list-keys cache"), &id).expect("it is listed");
-    assert!(row.starts_with("read-write ") && row.ends_with(" workers"), "{row}");
-    stores(&format!("stores delete-key cache {id}"));
-    let keys = stores("stores list-keys cache");
-    assert!(!keys.contains(&id) && keys.contains("read-only"), "{keys}");
     stores("stores delete cache");
     assert_eq!(line(&stores("stores list"), "cache"), None);
 
@@ -62,7 +67,7 @@ fn operators_manage_stores_and_their_access_keys() {
         ("create more --memory-mib 1", "store_memory: "),
         ("set jobs --eviction lru", "store_memory: "),
         ("set jobs", "required arguments"),
-        ("create-key cache", "store_unknown: "),
+        ("set cache --memory-mib 2", "store_unknown: "),
     ];
     for (words, expected) in refusals {
         let mut command = Command::new(program("roost"));
@@ -79,7 +84,7 @@ fn the_export_of_one_store_is_imported_into_another() {
     let cluster = Cluster::with("store-transfer", 1, &[("STORES", r#"{listen = "127.0.0.1:0"}"#)]);
     let [old, new] = ["old", "new"].map(|name| {
         cluster.operate(&["stores", "create", name]);
-        line(&cluster.operate(&["stores", "create-key", name]), "url").unwrap()
+        store_url(&cluster, name)
     });
     let folder = testkit::folder("store-transfer-file");
     let run = |verb: &str, url: &str| {

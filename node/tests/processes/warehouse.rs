@@ -22,7 +22,7 @@ fn send(method: &str, url: &str, token: &str, body: &Value) -> Option<String> {
 }
 
 /// Kills all nodes but the second while events are sent, and yields how many were acknowledged.
-fn send_and_kill(cluster: &mut Cluster) -> u64 {
+fn send_and_kill(cluster: &mut Cluster, key: &str) -> u64 {
     let urls = cluster.urls();
     let (sent, is_over, at) =
         (AtomicU64::new(0), AtomicBool::new(false), boot::world::id().time().to_string());
@@ -32,7 +32,7 @@ fn send_and_kill(cluster: &mut Cluster) -> u64 {
             for url in urls.iter().cycle().take(2_000) {
                 let event = |id: u64| json!({ "uuid": id, "event": "paid", "distinct_id": "a", "timestamp": at });
                 let batch: Value = (sent.load(Relaxed)..).take(500).map(event).collect();
-                if send("POST", &format!("{url}/batch/"), "key", &batch).is_some() && sent.fetch_add(500, Relaxed) > 0 && is_over.load(Relaxed) {
+                if send("POST", &format!("{url}/batch/"), key, &batch).is_some() && sent.fetch_add(500, Relaxed) > 0 && is_over.load(Relaxed) {
                     return;
                 }
                 thread::sleep(PAUSE);
@@ -57,10 +57,11 @@ fn each_acknowledged_event_counts_once_across_kills() {
     let operate = |method, path, body: &Value| send(method, &(url.clone() + path), &token, body);
     let lake = json!({ "handle": "lake", "password": "correct horse" });
     let owner: Value = serde_json::from_str(&operate("POST", "accounts", &lake).unwrap()).unwrap();
-    let settings = json!({ "owner": owner["user"], "bucket": "lake", "capture_keys": ["key"], "load_seconds": 1 });
+    let settings = json!({ "owner": owner["user"], "bucket": "lake", "load_seconds": 1 });
     operate("PUT", "warehouse", &settings).unwrap();
 
-    let sent = send_and_kill(&mut cluster).to_string();
+    let key = cluster.operate(&["keys", "create", "pages", "--scope", "capture"]);
+    let sent = send_and_kill(&mut cluster, key.trim()).to_string();
     let sql = "SELECT COUNT(*), COUNT(DISTINCT id) FROM events WHERE event = 'paid'";
     let count = || operate("POST", "sql?format=csv", &json!({ "sql": sql }));
     wait_until("all are loaded", || count().is_some_and(|it| it.contains(&format!(",{sent}\r"))));

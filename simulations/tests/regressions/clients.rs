@@ -1,7 +1,5 @@
 //! Clients of a node that is isolated, is slow or has been idle.
 
-use std::fs;
-
 use centrifugo::Centrifugo;
 use cluster::request::{Answer, Failure};
 use cluster::slots::{META, ShardId};
@@ -227,12 +225,9 @@ fn an_isolated_node_disconnects_its_clients_while_its_last_move_is_under_way() {
 
 /// Orders a user's clients to disconnect, and returns the code of the error, if there is one.
 async fn disconnect(cluster: &Cluster, through: NodeId) -> Option<u64> {
-    const KEY: &str = "the-key-of-the-server-api";
-    let file = format!("{}/realtime-api-{}.key", env!("CARGO_TARGET_TMPDIR"), std::process::id());
-    fs::write(&file, KEY).unwrap();
-    let config = Config::default().with("realtime", "api_key_file", file.as_str());
-    let (_door, pipe) = connect(cluster, through, Centrifugo::read(&config).unwrap());
-    let order = ("POST", format!("/api/disconnect?api_key={KEY}"), Some(json!({ "user": "ann" })));
+    let key = Door::operator_token().text().to_owned();
+    let (_door, pipe) = connect(cluster, through, Centrifugo::read(&Config::default()).unwrap());
+    let order = ("POST", format!("/api/disconnect?api_key={key}"), Some(json!({ "user": "ann" })));
     let Outcome::Done(reply) = http::request(pipe, order, "", "order").await else {
         panic!("the server API answers with 200");
     };

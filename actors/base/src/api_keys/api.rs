@@ -1,15 +1,17 @@
 //! Contract of the keyring: commands, queries, and limits.
 //!
-//! A *scoped key* has scopes of roost, and every node has a copy of it. A plain *API key* has only an application's own
-//! scopes; there may be any number of those, so nodes cache the ones in use.
+//! Every node has a copy of the *scoped keys*. There may be any number of *client keys*, which give no rights of an operator,
+//! so nodes look those up by digest and cache the ones in use. A plain *API key* is looked up too, and has its scopes
+//! without the prefix `api:`.
 
 use entity::{Id, Offset, Stream, Time, contract, data};
 
 use crate::accounts::api::Digest;
+pub use crate::api_keys::migration::{AdoptKeys, STORE_SECRET_PREFIX};
 pub use crate::api_keys::operations::CreateKey;
 pub use crate::api_keys::refusals::{ApiKeyError, KeyringError};
 pub use crate::api_keys::syntax::{
-    NAME, NAME_CHARS_MAX, SCOPES, are_scopes, find_api_key, is_name, key_id,
+    NAME, NAME_CHARS_MAX, SCOPES, are_scopes, find_api_key, is_copied, is_key, is_name, key_id,
 };
 use crate::page::PageLimit;
 
@@ -21,14 +23,17 @@ contract! {
             #[frees_space]
             2: DeleteApiKey -> (),
             3: AddScopedKey -> () | KeyringError,
-            4: AddDependentKey -> () | KeyringError,
+            5: AddKey -> bool | KeyringError,
+            #[frees_space]
+            6: SweepKeys -> (),
+            7: AdoptKeys -> (),
         }
         queries {
             1: FindApiKey -> ApiKey | ApiKeyError,
             2: ListApiKeys -> ApiKeyPage,
             3: ReadScopedKeys -> ScopedKeys,
             4: ReadSigningSecret -> SigningSecret | ApiKeyError,
-            5: ReadKeyCreators -> KeyCreators,
+            6: ListClientKeys -> ClientKeyPage,
         }
     }
 
@@ -54,8 +59,14 @@ pub const API_KEY_HEADER: &str = "x-api-key";
 /// The scope of an application's clients. `api:WORD` also grants a scope of the application.
 pub const API_SCOPE: &str = "api";
 
+/// The scope of the keys that send events to the warehouse.
+pub const CAPTURE_SCOPE: &str = "capture";
+
 /// Most scoped keys. All of them fit into one answer.
 pub const SCOPED_KEYS_MAX: usize = 1_000;
+
+/// With this many scoped keys, a new key for clients becomes a client key. The other places are left to operators.
+pub const SCOPED_KEYS_SHARED: usize = 800;
 
 /// Most bytes of the scopes of one scoped key together.
 pub const SCOPES_BYTES_MAX: usize = 400;
@@ -99,7 +110,7 @@ pub struct ApiKey {
     pub expires_at: Option<Time>,
 }
 
-/// Adds a key.
+/// Adds a plain API key.
 #[data]
 pub struct AddApiKey {
     /// The key.
@@ -115,11 +126,11 @@ pub struct DeleteApiKey {
     pub id: Id,
 }
 
-/// Asks for the key whose secret has this digest.
+/// Asks for the client key or plain API key whose secret has this digest.
 #[data]
 pub struct FindApiKey(pub Digest);
 
-/// Asks for the keys, oldest first.
+/// Asks for the plain API keys, oldest first.
 #[data]
 pub struct ListApiKeys {
     /// How many at most.
@@ -161,23 +172,45 @@ pub struct AddScopedKey {
     pub secret: Option<SigningSecret>,
 }
 
-/// Adds a scoped key that another one creates. It is deleted with that key.
-#[data]
-pub struct AddDependentKey {
+/// Adds a key, and replies whether it has become a scoped key. Otherwise it is a client key.
+#[data(release = 5)]
+pub struct AddKey {
     /// The new key.
     pub add: AddScopedKey,
-    /// The id of the key that creates it.
-    pub creator: Id,
+    /// The digest of the secret that it has as a client key.
+    pub client_digest: Digest,
+    /// The id of the key that creates it, and with which it is deleted.
+    pub creator: Option<Id>,
 }
 
-/// Asks which keys other keys have created.
+/// A key that nodes look up.
 #[data]
-pub struct ReadKeyCreators {}
+pub struct ClientKey {
+    /// The key.
+    pub key: ApiKey,
+    /// The digest by which it is found.
+    pub digest: Digest,
+    /// The scoped key that has created it. It works only while that exists.
+    pub creator: Option<Id>,
+    /// Whether it has come by [`AdoptKeys`].
+    pub is_adopted: bool,
+}
 
-/// The keys that other keys have created.
+/// Removes some client keys whose creators are deleted, from this id on. The keyring tells itself so.
+#[data(release = 5)]
+pub struct SweepKeys(pub Id);
+
+/// Asks for client keys in the order of their ids: one more than the limit, which tells whether a page is the last.
+#[data(release = 5)]
+pub struct ListClientKeys(pub ListApiKeys);
+
+/// Some client keys.
 #[data]
-pub struct KeyCreators {
-    /// The id of each with that of its creator, at most [`SCOPED_KEYS_MAX`].
+#[derive(Default)]
+pub struct ClientKeyPage {
+    /// At most 101.
+    pub keys: Vec<ClientKey>,
+    /// The id of each scoped key that another has created, with that of its creator. At most [`SCOPED_KEYS_MAX`].
     pub creators: Vec<(Id, Id)>,
 }
 

@@ -1,18 +1,23 @@
 //! Keyring entity: all keys, by id and by the digest of their secret.
 
+use entity::permission::ALL;
 use entity::registry::{Items, Rows};
 use entity::sealing::{Credentials, is_sealed};
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
-    AddApiKey, AddDependentKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, DeleteApiKey,
-    FindApiKey, ForgetKeyUse, KeyCreators, KeyringChanges, KeyringError, Keyrings, ListApiKeys,
-    NAME, ReadKeyCreators, ReadScopedKeys, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPES,
-    SCOPES_BYTES_MAX, ScopedKey, ScopedKeys, SigningSecret, are_scopes, is_name,
+    AddApiKey, AddKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, ClientKey, ClientKeyPage,
+    DeleteApiKey, FindApiKey, ForgetKeyUse, KeyringChanges, KeyringError, Keyrings, ListApiKeys,
+    ListClientKeys, NAME, ReadScopedKeys, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPED_KEYS_SHARED,
+    SCOPES, SCOPES_BYTES_MAX, ScopedKey, ScopedKeys, SigningSecret, SweepKeys, are_scopes, is_name,
 };
+use crate::api_keys::migration::Revoked;
 
-type Cx<'a> = Context<'a, Keyring>;
+/// The client keys that one [`SweepKeys`] reads.
+const SWEPT_KEYS_MAX: usize = 200;
+
+pub(super) type Cx<'a> = Context<'a, Keyring>;
 
 /// All keys; they are in tables.
 #[data]
@@ -28,6 +33,8 @@ impl Entity for Keyring {
         Rows<Secrets>,
         Items<KeyringChanges>,
         Rows<Creators>,
+        Rows<ClientKeys>,
+        Rows<Revoked>,
     );
 }
 
@@ -41,7 +48,7 @@ impl Table for Keys {
     type Row = AddApiKey;
 }
 
-/// The plain API keys by digest.
+/// The plain API keys and the client keys by digest.
 pub(super) enum Digests {}
 
 impl Table for Digests {
@@ -83,6 +90,16 @@ impl Table for Creators {
     type Row = Id;
 }
 
+/// The client keys by id.
+pub(super) enum ClientKeys {}
+
+impl Table for ClientKeys {
+    const NAME: &'static str = "client_keys";
+    const TAG: u8 = 7;
+    type Key = Id;
+    type Row = ClientKey;
+}
+
 impl Handle<AddApiKey> for Keyring {
     fn handle(&mut self, add: AddApiKey, cx: &mut Cx<'_>) -> Result<ApiKey, ApiKeyError> {
         let ApiKey { id, expires_at, .. } = add.key;
@@ -103,14 +120,7 @@ impl Handle<AddApiKey> for Keyring {
 impl Handle<AddScopedKey> for Keyring {
     fn handle(&mut self, add: AddScopedKey, cx: &mut Cx<'_>) -> Result<(), KeyringError> {
         let ScopedKey { key, digest } = &add.scoped;
-        if let Some((field, expected)) = invalid_field(key, *digest, cx) {
-            return Err(KeyringError::Invalid { field, expected });
-        }
-        if !(1..=SCOPES_BYTES_MAX).contains(&key.scopes.concat().len()) {
-            let expected =
-                format!("at least one scope, and at most {SCOPES_BYTES_MAX} bytes in all");
-            return Err(KeyringError::Invalid { field: "scopes".to_owned(), expected });
-        }
+        check_scoped(key, *digest, cx)?;
         if cx.scan_all::<Scoped>(SCOPED_KEYS_MAX).len() == SCOPED_KEYS_MAX {
             return Err(KeyringError::Full);
         }
@@ -124,49 +134,79 @@ impl Handle<AddScopedKey> for Keyring {
     }
 }
 
-impl Handle<AddDependentKey> for Keyring {
-    fn handle(&mut self, dependent: AddDependentKey, cx: &mut Cx<'_>) -> Result<(), KeyringError> {
-        let AddDependentKey { add, creator } = dependent;
-        if !cx.release().is_finalized() {
-            return Err(KeyringError::Upgrade);
-        }
+impl Handle<AddKey> for Keyring {
+    fn handle(&mut self, new: AddKey, cx: &mut Cx<'_>) -> Result<bool, KeyringError> {
+        let AddKey { add, client_digest: digest, creator } = new;
         // It may have been revoked since the node has verified it.
-        if cx.get::<Scoped>(&creator).is_none() {
+        if is_orphan(creator, cx) {
             let (field, expected) = ("creator".to_owned(), "a key that is not revoked".to_owned());
             return Err(KeyringError::Invalid { field, expected });
         }
 
-        let id = add.scoped.key.id;
+        let key = add.scoped.key.clone();
+        if key.is_for_clients()
+            && cx.scan_all::<Scoped>(SCOPED_KEYS_SHARED).len() == SCOPED_KEYS_SHARED
+        {
+            check_scoped(&key, digest, cx)?;
+            put_client_key(&ClientKey { key, digest, creator, is_adopted: false }, cx);
+            return Ok(false);
+        }
         self.handle(add, cx)?;
-        cx.put::<Creators>(&id, &creator);
-        Ok(())
+        if let Some(creator) = creator {
+            cx.put::<Creators>(&key.id, &creator);
+        }
+        Ok(true)
     }
 }
 
 impl Handle<DeleteApiKey> for Keyring {
-    fn handle(&mut self, delete: DeleteApiKey, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(row) = cx.get::<Keys>(&delete.id) {
-            cx.remove::<Keys>(&delete.id);
+    fn handle(&mut self, DeleteApiKey { id }: DeleteApiKey, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(row) = cx.get::<Keys>(&id) {
+            cx.remove::<Keys>(&id);
             if !probe::mutant!(DeletedApiKeyWorks) {
                 cx.remove::<Digests>(&row.digest.to_string());
             }
-        }
-        if cx.get::<Scoped>(&delete.id).is_some() {
-            cx.remove::<Scoped>(&delete.id);
-            cx.remove::<Secrets>(&delete.id);
-            remove_dependents(delete.id, cx);
+        } else if let Some(scoped) = cx.get::<Scoped>(&id) {
+            cx.remove::<Scoped>(&id);
+            cx.remove::<Secrets>(&id);
+            remove_dependents(id, cx);
+            if scoped.key.has_scope(ALL) {
+                cx.send(&cx.key(), &SweepKeys(Id::MIN));
+            }
             if !probe::mutant!(RevocationUnannounced) {
-                cx.append::<KeyringChanges>(&delete.id);
+                cx.append::<KeyringChanges>(&id);
+            }
+        } else {
+            let row = cx.get::<ClientKeys>(&id).inspect(|it| remove_client_key(it, cx));
+            if row.is_none_or(|it| it.is_adopted) && cx.release().is_finalized() {
+                cx.put::<Revoked>(&id, &());
             }
         }
-        cx.send(&cx.key(), &ForgetKeyUse(delete.id));
+        cx.send(&cx.key(), &ForgetKeyUse(id));
+        Ok(())
+    }
+}
+
+impl Handle<SweepKeys> for Keyring {
+    fn handle(&mut self, sweep: SweepKeys, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let rows = cx.scan::<ClientKeys>(&sweep.0, SWEPT_KEYS_MAX + 1);
+        for (id, row) in rows.iter().take(SWEPT_KEYS_MAX) {
+            if is_orphan(row.creator, cx) {
+                remove_client_key(row, cx);
+                cx.send(&cx.key(), &ForgetKeyUse(*id));
+            }
+        }
+        if let Some((next, _)) = rows.get(SWEPT_KEYS_MAX) {
+            cx.send(&cx.key(), &SweepKeys(*next));
+        }
         Ok(())
     }
 }
 
 impl Answer<FindApiKey> for Keyring {
     fn answer(&self, it: FindApiKey, cx: &Cx<'_>) -> Result<ApiKey, ApiKeyError> {
-        find(it.0, cx).ok_or(ApiKeyError::Unknown)
+        let creator = |key: &ApiKey| cx.get::<ClientKeys>(&key.id)?.creator;
+        find(it.0, cx).filter(|key| !is_orphan(creator(key), cx)).ok_or(ApiKeyError::Unknown)
     }
 }
 
@@ -193,13 +233,30 @@ impl Answer<ReadSigningSecret> for Keyring {
     }
 }
 
-impl Answer<ReadKeyCreators> for Keyring {
-    fn answer(&self, _: ReadKeyCreators, cx: &Cx<'_>) -> Result<KeyCreators, Never> {
-        Ok(KeyCreators { creators: cx.scan_all::<Creators>(SCOPED_KEYS_MAX) })
+impl Answer<ListClientKeys> for Keyring {
+    fn answer(&self, list: ListClientKeys, cx: &Cx<'_>) -> Result<ClientKeyPage, Never> {
+        let ListApiKeys { limit, cursor } = list.0;
+        let rows = cx.scan::<ClientKeys>(&cursor.unwrap_or(Id::MIN), limit.items() + 1);
+        let keys = rows.into_iter().map(|it| it.1).collect();
+        Ok(ClientKeyPage { keys, creators: cx.scan_all::<Creators>(SCOPED_KEYS_MAX) })
     }
 }
 
-/// Removes the keys that a deleted key has created, and theirs in turn. All scoped keys fit into one transaction.
+pub(super) fn put_client_key(row: &ClientKey, cx: &mut Cx<'_>) {
+    cx.put::<ClientKeys>(&row.key.id, row);
+    cx.put::<Digests>(&row.digest.to_string(), &row.key);
+}
+
+fn remove_client_key(row: &ClientKey, cx: &mut Cx<'_>) {
+    cx.remove::<ClientKeys>(&row.key.id);
+    cx.remove::<Digests>(&row.digest.to_string());
+}
+
+fn is_orphan(creator: Option<Id>, cx: &Cx<'_>) -> bool {
+    creator.is_some_and(|it| cx.get::<Scoped>(&it).is_none())
+}
+
+/// Removes the scoped keys that a deleted key has created, and theirs in turn. All scoped keys fit into one transaction.
 fn remove_dependents(deleted: Id, cx: &mut Cx<'_>) {
     let mut creators = cx.scan_all::<Creators>(SCOPED_KEYS_MAX);
     if creators.iter().any(|it| it.0 == deleted) {
@@ -217,6 +274,17 @@ fn remove_dependents(deleted: Id, cx: &mut Cx<'_>) {
     }
 }
 
+fn check_scoped(key: &ApiKey, digest: Digest, cx: &Cx<'_>) -> Result<(), KeyringError> {
+    if let Some((field, expected)) = invalid_field(key, digest, cx) {
+        return Err(KeyringError::Invalid { field, expected });
+    }
+    if !(1..=SCOPES_BYTES_MAX).contains(&key.scopes.concat().len()) {
+        let expected = format!("at least one scope, and at most {SCOPES_BYTES_MAX} bytes in all");
+        return Err(KeyringError::Invalid { field: "scopes".to_owned(), expected });
+    }
+    Ok(())
+}
+
 /// The first field of a new key that is wrong, and what it needs.
 fn invalid_field(key: &ApiKey, digest: Digest, cx: &Cx<'_>) -> Option<(String, String)> {
     let checks = [
@@ -229,7 +297,9 @@ fn invalid_field(key: &ApiKey, digest: Digest, cx: &Cx<'_>) -> Option<(String, S
 }
 
 fn exists(id: Id, cx: &Cx<'_>) -> bool {
-    cx.get::<Keys>(&id).is_some() || cx.get::<Scoped>(&id).is_some()
+    cx.get::<Keys>(&id).is_some()
+        || cx.get::<Scoped>(&id).is_some()
+        || cx.get::<ClientKeys>(&id).is_some()
 }
 
 fn find(digest: Digest, cx: &Cx<'_>) -> Option<ApiKey> {

@@ -14,7 +14,8 @@ refusals! {
     /// Why a scoped key is not added.
     pub KeyringError {
         Invalid { field: String, expected: String } => 422 "api_key_field" "The field {field} needs {expected}.",
-        Full => 409 "keyring_full" "The keyring has {SCOPED_KEYS_MAX} keys. Revoke one first, such as one that has expired.",
-        Upgrade => 409 "keyring_upgrade" "Keys can be created once the upgrade is complete. Run `roost finalize`.",
+        Full => 409 "keyring_full" "The nodes have copies of {SCOPED_KEYS_MAX} keys. Revoke one first, such as one that has expired.",
+        #[retired]
+        Upgrade => 409 "keyring_upgrade" "The cluster was being upgraded; send a new request.",
     }
 }

@@ -2,7 +2,13 @@
 
 use entity::Id;
 
-use crate::api_keys::api::{API_KEY_PREFIX, API_SCOPE, ApiKey};
+use crate::api_keys::api::{API_KEY_PREFIX, API_SCOPE, ApiKey, CAPTURE_SCOPE, STORE_SECRET_PREFIX};
+
+/// What follows the id in the secret of a scoped key. A node needs no other one to refuse such a secret.
+pub(super) const SCOPED_SEPARATOR: char = '_';
+
+/// What follows the id in the secret of a client key.
+pub(super) const CLIENT_SEPARATOR: char = '-';
 
 /// Longest name, in characters.
 pub const NAME_CHARS_MAX: usize = 63;
@@ -34,9 +40,20 @@ pub fn are_scopes(scopes: &[String]) -> bool {
     scopes.len() <= SCOPES_MAX && scopes.iter().all(is_scope)
 }
 
-/// The id in the secret of a scoped key. No other secret has one.
+/// The id in a secret that [`CreateKey`](crate::api_keys::api::CreateKey) has made. No other secret has one.
 pub fn key_id(secret: &str) -> Option<Id> {
-    secret.strip_prefix(API_KEY_PREFIX)?.split_once('_')?.0.parse().ok()
+    let rest = secret.strip_prefix(API_KEY_PREFIX)?;
+    rest.split_once([SCOPED_SEPARATOR, CLIENT_SEPARATOR])?.0.parse().ok()
+}
+
+/// Whether a secret has the form of those that nodes verify with their copy of the keyring.
+pub fn is_copied(secret: &str) -> bool {
+    key_id(secret).is_some() && !secret.contains(CLIENT_SEPARATOR)
+}
+
+/// Whether a token has the form of a key that may open routes of roost itself.
+pub fn is_key(token: &str) -> bool {
+    key_id(token).is_some() || token.starts_with(STORE_SECRET_PREFIX)
 }
 
 /// The secret of a request: the value of its header, or its bearer token if that is one.
@@ -58,6 +75,14 @@ impl ApiKey {
     /// The application's own words among the scopes of a scoped key.
     pub fn api_scopes(&self) -> impl Iterator<Item = &str> {
         self.scopes.iter().filter_map(|it| it.strip_prefix(API_SCOPE)?.strip_prefix(':'))
+    }
+
+    /// Whether it has only scopes that an application hands to its clients.
+    pub(super) fn is_for_clients(&self) -> bool {
+        self.scopes.iter().all(|scope| match scope.split_once(':') {
+            Some((system, _)) => [API_SCOPE, "stores"].contains(&system),
+            None => [API_SCOPE, CAPTURE_SCOPE].contains(&scope.as_str()),
+        })
     }
 
     /// Whether a scoped key has a scope, or all rights.

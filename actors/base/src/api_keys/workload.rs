@@ -11,8 +11,8 @@ use workload::{Rng, Workload};
 
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
-    AddApiKey, AddDependentKey, AddScopedKey, ApiKey, ApiKeyPage, DeleteApiKey, FindApiKey,
-    KeyCreators, KeyringId, ListApiKeys, ReadKeyCreators, ReadScopedKeys, ScopedKey, ScopedKeys,
+    AddApiKey, AddKey, AddScopedKey, ApiKey, ApiKeyPage, ClientKeyPage, DeleteApiKey, FindApiKey,
+    KeyringId, ListApiKeys, ListClientKeys, ReadScopedKeys, ScopedKey, ScopedKeys,
 };
 use crate::page::PageLimit;
 
@@ -116,16 +116,18 @@ fn add_scoped(id: u8, creator: Option<u8>) -> Step<Keys> {
         })
     };
     match creator.map(|it| Id(it.into())) {
-        Some(creator) => {
-            Step::command(&KeyringId::ONLY, &AddDependentKey { add, creator }, identity, apply)
+        creator @ Some(_) => {
+            let add = AddKey { add, client_digest: Digest([0; 32]), creator };
+            Step::command(&KeyringId::ONLY, &add, drop, apply)
         }
         None => Step::command(&KeyringId::ONLY, &add, identity, apply),
     }
 }
 
 fn list_creators() -> Step<Keys> {
-    let observe = |it: KeyCreators| it.creators;
-    Step::query(&KeyringId::ONLY, &ReadKeyCreators {}, observe, |keys: &Keys| {
+    let observe = |it: ClientKeyPage| it.creators;
+    let list = ListClientKeys(ListApiKeys { limit: PageLimit::MAX, cursor: None });
+    Step::query(&KeyringId::ONLY, &list, observe, |keys: &Keys| {
         let pairs = keys.scoped.iter().filter_map(|(id, creator)| Some((*id, (*creator)?)));
         Some(pairs.map(|(id, creator)| (Id(id.into()), Id(creator.into()))).collect())
     })

@@ -17,7 +17,7 @@ pub use crate::stores::http::change::{
     Action, Applied, Apply, ApplyDeletion, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change, Coordinate,
     CoordinateDeletion, Decision, ENTRY_BYTES_MAX, EntriesPage, FindEntry, Fingerprint, Finish,
     Finished, ForgetTransaction, HTTP_KEY_BYTES_MAX, KeyCondition, KeyEntry, PageEntries, Prepare,
-    ReadDecision, TTL_MS_MAX, TakesDeletions, Vote, WAIT_MS_MAX, WATCH_KEYS_MAX, WrittenKey,
+    ReadDecision, TTL_MS_MAX, Vote, WAIT_MS_MAX, WATCH_KEYS_MAX, WrittenKey,
 };
 pub use crate::stores::http::coordinator::DECISION_TTL;
 pub use crate::stores::import::{ImportStore, StoreImportStep};
@@ -29,8 +29,8 @@ pub use crate::stores::refusals::{
 };
 pub use crate::stores::slot::{PartitionId, SLOTS, slot_of};
 pub use crate::stores::store::{
-    Budget, Eviction, Layout, SECRET_PREFIX, STORE_DATA, STORES_SCOPE, Store, StoreDurability,
-    StoreKey, StoreKeyView, StoreName, StoreUsage,
+    Budget, Eviction, Layout, STORE_DATA, STORES_SCOPE, Store, StoreDurability, StoreKey,
+    StoreKeyView, StoreName, StoreUsage,
 };
 
 contract! {
@@ -89,7 +89,6 @@ contract! {
             4: FindEntry -> KeyEntry | KeyError,
             5: PageEntries -> EntriesPage | KeyError,
             6: Fingerprint -> u64 | KeyError,
-            7: TakesDeletions -> bool,
             30: ReadKeyObservers -> KeyObservers,
         }
     }

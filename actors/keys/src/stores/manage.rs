@@ -1,14 +1,12 @@
-//! Operations of operators: create and show stores, and their access keys.
+//! Operations of operators: create and show stores.
 
 use base::page::PageLimit;
-use entity::digest::{hex, sha256};
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::stores::api::{
-    AddStore, AddStoreError, AddStoreKey, AddStoreKeyError, Budget, CATALOG, Eviction, FindStore,
-    Layout, MEMORY_BYTES_DEFAULT, PAGE_STORES_MAX, PageStores, ReadUsage, SECRET_PREFIX,
-    SHARDED_PARTITIONS, SetBudget, SetBudgetError, Store, StoreDurability, StoreKeyView, StoreName,
-    StoreUsage, UnknownStoreError,
+    AddStore, AddStoreError, Budget, CATALOG, Eviction, FindStore, Layout, MEMORY_BYTES_DEFAULT,
+    PAGE_STORES_MAX, PageStores, ReadUsage, SHARDED_PARTITIONS, SetBudget, SetBudgetError, Store,
+    StoreDurability, StoreName, StoreUsage, UnknownStoreError,
 };
 
 /// Creates a store. Its layout and its durability never change.
@@ -75,45 +73,6 @@ pub struct StoreList {
     pub next: Option<StoreName>,
 }
 
-/// Creates an access key for a store.
-#[data]
-pub struct CreateStoreKey {
-    /// For which store.
-    pub store: StoreName,
-    /// What it is for, at most 100 characters.
-    #[serde(default)]
-    #[schemars(length(max = 100))]
-    pub label: String,
-    /// Whether it can only read.
-    #[serde(default)]
-    pub is_read_only: bool,
-}
-
-/// An access key with its secret, which is never shown again.
-#[data(secret)]
-pub struct CreatedStoreKey {
-    /// Names it.
-    pub id: Id,
-    /// The password of `AUTH`, and the value of `X-Api-Key`.
-    pub secret: String,
-    /// When it was created.
-    pub created_at: Time,
-}
-
-/// Asks for the access keys of a store.
-#[data]
-pub struct ListStoreKeys {
-    /// Of which store.
-    pub store: StoreName,
-}
-
-/// The access keys of a store.
-#[data]
-pub struct StoreKeyList {
-    /// The oldest first, at most 50.
-    pub items: Vec<StoreKeyView>,
-}
-
 impl Operation for CreateStore {
     type Reply = StoreView;
 
@@ -178,35 +137,6 @@ impl Operation for ListStores {
         let next = stores.get(limit).map(|it| it.0.clone());
         stores.truncate(limit);
         Ok(StoreList { items: views(cx, stores)?, next })
-    }
-}
-
-impl Operation for CreateStoreKey {
-    type Reply = CreatedStoreKey;
-
-    fn problems() -> Vec<ProblemClass> {
-        AddStoreKeyError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<CreatedStoreKey, Stop> {
-        let Self { store, label, is_read_only } = self.clone();
-        let secret = format!("{SECRET_PREFIX}{store}_{}", hex(&cx.secret()?[..20]));
-        let add = AddStoreKey { store, label, is_read_only, digest: sha256(secret.as_bytes()) };
-        let key = cx.call(&CATALOG, &add)??;
-        Ok(CreatedStoreKey { id: key.id, secret, created_at: key.created_at })
-    }
-}
-
-impl Operation for ListStoreKeys {
-    type Reply = StoreKeyList;
-
-    fn problems() -> Vec<ProblemClass> {
-        UnknownStoreError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<StoreKeyList, Stop> {
-        let store = cx.ask(&CATALOG, &FindStore(self.store.clone()))??;
-        Ok(StoreKeyList { items: store.access_keys.into_iter().map(|it| it.view).collect() })
     }
 }
 

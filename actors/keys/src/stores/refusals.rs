@@ -65,7 +65,8 @@ refusals! {
 
     /// Why a client may not use a store over HTTP.
     pub StoreAccessError {
-        Denied => 401 "store_access_denied" "Send an access key of this store in the header X-Api-Key.",
+        Denied => 401 "store_access_denied" "Send a key with the scope stores:STORE in the header X-Api-Key.",
+        #[retired]
         ReadOnly => 403 "store_read_only" "This access key can only read.",
         Unknown => 404 "store_unknown" "There is no such store.",
     }

@@ -1,15 +1,13 @@
-//! Service definition of stores: entities, routes for operators, and routes for clients with an access key.
+//! Service definition of stores: entities, routes for operators, and routes for clients with a key.
 
 use entity::route::Of;
 use entity::{Method, Permission, Route, Service};
 
-use crate::stores::api::{
-    CommandMemoryMib, DeleteStore, DeleteStoreKey, STORE_DATA, STORES_SCOPE, SetBudget,
-};
+use crate::stores::api::{CommandMemoryMib, DeleteStore, STORE_DATA, STORES_SCOPE, SetBudget};
 use crate::stores::http::leases::{AcquireLease, ReleaseLease, RenewLease};
 use crate::stores::http::reads::{GetKey, ListEntries, WatchKeys};
 use crate::stores::http::writes::{DeleteEntry, PutKey, Transact};
-use crate::stores::manage::{CreateStore, CreateStoreKey, ListStoreKeys, ListStores, ShowStore};
+use crate::stores::manage::{CreateStore, ListStores, ShowStore};
 use crate::stores::{Catalog, Coordinator, Partition};
 
 /// The catalog.
@@ -18,20 +16,14 @@ const CATALOG: Of = Of::Only("00000000000000000000000001");
 /// Entities and routes of stores.
 pub fn service() -> Service {
     let (all, one) = ("/v2/stores", "/v2/stores/{store}");
-    let (keys, key) = ("/v2/stores/{store}/access-keys", "/v2/stores/{store}/access-keys/{id}");
     let of_operators = [
         Route::operation::<CreateStore>(Method::Post, all).creates(),
         Route::operation::<ListStores>(Method::Get, all),
         Route::operation::<ShowStore>(Method::Get, one),
         Route::operation::<SetBudget>(Method::Put, one),
         Route::command::<DeleteStore>(Method::Delete, one, CATALOG),
-        Route::operation::<ListStoreKeys>(Method::Get, keys),
-        Route::command::<DeleteStoreKey>(Method::Delete, key, CATALOG),
     ];
     let stores = Permission::of(STORES_SCOPE).read_only().naming(&["store", "memory_bytes_max"]);
-    let create_key = Route::operation::<CreateStoreKey>(Method::Post, keys)
-        .creates()
-        .scope(Permission::ALL.naming(&["id", "label", "is_read_only"]).creating_independent_key());
 
     let (key, lease) = ("/v2/stores/{store}/keys/{key}", "/v2/stores/{store}/leases/{key}");
     let of_clients = [
@@ -57,5 +49,5 @@ pub fn service() -> Service {
         .map(|it| it.scope(stores))
         .into_iter()
         .chain(of_clients)
-        .fold(service.route(create_key), Service::route)
+        .fold(service, Service::route)
 }

@@ -1,16 +1,13 @@
-//! Stores and their access keys, as the contract has them.
+//! Stores, as the contract has them.
 
 use std::fmt;
 use std::str::FromStr;
 
 use base::text::text;
-use entity::digest::{DIGEST_BYTES, same, sha256};
+use entity::digest::DIGEST_BYTES;
 use entity::{Id, Permission, Time, data};
 
 use crate::stores::api::{NAME_CHARS_MAX, PartitionId};
-
-/// What the secret of an access key begins with. The name of the store, `_` and hexadecimal digits follow.
-pub const SECRET_PREFIX: &str = "roostkey_";
 
 /// The scope of all stores.
 pub const STORES_SCOPE: &str = "stores";
@@ -81,7 +78,7 @@ pub struct Store {
     pub partitions: u8,
     /// Its memory, if it is volatile.
     pub budget: Option<Budget>,
-    /// The oldest first, at most [`ACCESS_KEYS_MAX`](crate::stores::api::ACCESS_KEYS_MAX).
+    /// Its own keys, until a migration moves them into the keyring. At most [`ACCESS_KEYS_MAX`](crate::stores::api::ACCESS_KEYS_MAX).
     pub access_keys: Vec<StoreKey>,
 }
 
@@ -138,12 +135,6 @@ impl Store {
     pub fn partition_budget(&self) -> Option<Budget> {
         self.budget.map(|it| Budget { bytes: it.bytes / u64::from(self.partitions), ..it })
     }
-
-    /// The access key that has a secret. This is the access rule of stores.
-    pub fn key_of(&self, secret: &str) -> Option<&StoreKeyView> {
-        let digest = sha256(secret.as_bytes());
-        self.access_keys.iter().find(|it| same(&it.digest, &digest)).map(|it| &it.view)
-    }
 }
 
 impl StoreUsage {
@@ -159,13 +150,6 @@ impl StoreUsage {
             expired_keys: self.expired_keys + other.expired_keys,
             evicted_keys: self.evicted_keys + other.evicted_keys,
         }
-    }
-}
-
-impl StoreName {
-    /// The store that the secret of an access key claims to be for.
-    pub fn of_secret(secret: &str) -> Option<Self> {
-        secret.strip_prefix(SECRET_PREFIX)?.split_once('_')?.0.parse().ok()
     }
 }
 

@@ -7,6 +7,7 @@ use base::zone::Zone;
 use entity::{Time, contract, data};
 
 pub use crate::warehouse::layout::{BATCH_BUCKET, Day, LastFile, next_file};
+pub use crate::warehouse::migration::ForgetCaptureKeys;
 pub use crate::warehouse::refusals::{ReportError, WarehouseError};
 
 contract! {
@@ -28,6 +29,10 @@ contract! {
             10: RunSqlReport -> () | ReportError,
             11: NoteRun -> (),
             12: ReportZone -> () | WarehouseError,
+            #[frees_space]
+            13: NoteClosed -> (),
+            14: NoteOwner -> (),
+            15: ForgetCaptureKeys -> (),
         }
         queries {
             1: ReadWarehouse -> WarehouseView,
@@ -54,12 +59,6 @@ impl WarehouseId {
 
 /// The schedule of the built-in reports.
 pub const HOURLY: &str = "@hourly";
-
-/// Most keys with which products send events.
-pub const CAPTURE_KEYS_MAX: usize = 20;
-
-/// Longest such key, in bytes.
-pub const CAPTURE_KEY_BYTES_MAX: usize = 100;
 
 /// Longest retention, and longest window of a report, in days: ten years.
 pub const DAYS_MAX: u32 = 3_660;
@@ -97,8 +96,9 @@ pub struct WarehouseSettings {
     pub owner: UserId,
     /// Its bucket, which is created if it is missing: at most 63 characters.
     pub bucket: String,
-    /// The project keys and write keys with which products may send events: at most 20, of at most 100 bytes.
-    #[serde(default)]
+    /// Keys with which products may send events, until a migration moves them into the keyring: at most 20.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
     pub capture_keys: Vec<String>,
     /// For how many days events and results are kept: 1 to 3,660, 400 when not given.
     #[serde(default = "number::<400>")]
@@ -119,9 +119,17 @@ pub(super) fn number<const N: u32>() -> u32 {
 #[data]
 pub struct CloseWarehouse {}
 
-/// Asks who owned the files when the warehouse was last turned off.
-#[data]
+/// Remembers the owner of the files for the time when the warehouse is off. It tells itself so.
+#[data(release = 5)]
+pub struct NoteOwner(pub UserId);
+
+/// Asks who has last owned the files.
+#[data(release = 5)]
 pub struct ReadLastOwner {}
+
+/// As [`NoteErased`], at the moment of a deletion. The same deletion is not noted again from the event log.
+#[data(release = 5)]
+pub struct NoteClosed(pub UserId);
 
 /// Notes deleted accounts, whose rows have to go. If the owner is among them, the warehouse is turned off.
 #[data]

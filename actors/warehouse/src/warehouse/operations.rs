@@ -5,6 +5,7 @@ use base::jobs::api::QueueOwnerId;
 use base::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use base::schedules::api::{PreviewSchedule, ScheduleError, SetSchedule};
 use entity::digest::{hex, sha256};
+use entity::operation::NOT_FINALIZED;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::objects::api::{
     CreateBucket, CreateBucketError, ReadBucket, StorageId, Versioning, is_service_bucket,
@@ -24,9 +25,6 @@ pub(super) struct SetWarehouse {
     owner: Option<UserId>,
     /// Its bucket, which is created if it is missing: at most 63 characters.
     bucket: String,
-    /// The project keys and write keys with which products may send events: at most 20, of at most 100 bytes.
-    #[serde(default)]
-    capture_keys: Vec<String>,
     /// For how many days events and results are kept: 1 to 3,660, 400 when not given.
     #[serde(default = "number::<400>")]
     kept_days: u32,
@@ -42,7 +40,7 @@ impl Operation for SetWarehouse {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        let of_owner = [OpenError::PROBLEMS, &[PARTLY_DONE, UNFINISHED]].concat();
+        let of_owner = [OpenError::PROBLEMS, &[NOT_FINALIZED, PARTLY_DONE, UNFINISHED]].concat();
         [WarehouseError::PROBLEMS, CreateBucketError::PROBLEMS, &of_owner].concat()
     }
 
@@ -52,13 +50,12 @@ impl Operation for SetWarehouse {
             None => last_owner(cx)?,
             given => given,
         };
-        let Self { owner: _, bucket, capture_keys, kept_days, snapshot_days, load_seconds } =
-            self.clone();
+        let Self { owner: _, bucket, kept_days, snapshot_days, load_seconds } = self.clone();
         let owner = if let Some(owner) = known { owner } else { UserId(cx.request()?) };
         let settings = WarehouseSettings {
             owner,
             bucket,
-            capture_keys,
+            capture_keys: before.iter().flat_map(|it| it.capture_keys.clone()).collect(),
             kept_days,
             snapshot_days,
             load_seconds,
@@ -91,8 +88,7 @@ impl Operation for SetWarehouse {
 
 /// The owner of a warehouse that is off, if it has no password.
 fn last_owner(cx: &mut Operating<'_>) -> Result<Option<UserId>, Stop> {
-    let last = cx.if_supported(|cx| cx.ask(&WarehouseId::ONLY, &ReadLastOwner {}))?;
-    let Some(Ok(Some(owner))) = last else { return Ok(None) };
+    let Some(owner) = cx.ask(&WarehouseId::ONLY, &ReadLastOwner {})?? else { return Ok(None) };
     Ok((cx.ask(&owner, &Credentials {})? == Ok(PasswordHash::NONE)).then_some(owner))
 }
 

@@ -3,10 +3,10 @@
 use base::accounts::api::AccountClosed;
 use entity::Method::{Delete, Post, Put};
 use entity::route::Of;
-use entity::{Permission, Release, Route, Service};
+use entity::{Permission, Route, Service};
 
 use crate::warehouse::api::{
-    CloseWarehouse, DeleteSqlReport, ListSqlReports, NoteErased, ReadReportZone, ReadSqlReport,
+    CloseWarehouse, DeleteSqlReport, ListSqlReports, NoteClosed, ReadReportZone, ReadSqlReport,
     ReadWarehouse, ReportZone, RequestUpkeep, RunSqlReport, SetSqlReport, WarehouseId,
 };
 use crate::warehouse::operations::SetWarehouse;
@@ -16,7 +16,7 @@ use crate::warehouse::state::Warehouse;
 pub fn service() -> Service {
     let (own, report, only) =
         ("/v2/operator/warehouse", "/v2/operator/reports/{name}", Of::Only("0"));
-    // It sets capture keys, and the account that gets all files.
+    // It sets the account that gets all files.
     let set_up = Route::operation::<SetWarehouse>(Put, own)
         .scope(Permission::ALL.naming(&["owner", "bucket"]));
     let zone = "/v2/operator/warehouse/zone";
@@ -37,9 +37,7 @@ pub fn service() -> Service {
         .needs("schedules")
         .entity::<Warehouse>()
         // Also while it is off: its files stay, and the event log may have lost the deletion when it is turned on again.
-        .on_since(Release::NEWEST, |it: &AccountClosed| {
-            vec![(WarehouseId::ONLY, NoteErased { users: vec![it.user] })]
-        })
+        .on(|it: &AccountClosed| vec![(WarehouseId::ONLY, NoteClosed(it.user))])
         .route(set_up);
     routes.into_iter().map(|it| it.scope(Permission::of("warehouse"))).fold(service, Service::route)
 }

@@ -5,11 +5,12 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::warehouse::api::{
-    CAPTURE_KEY_BYTES_MAX, CAPTURE_KEYS_MAX, CloseWarehouse, DAYS_MAX, ERASED_MAX, ERROR_BYTES_MAX,
-    ErasedAccounts, LOAD_SECONDS_MAX, ListErased, NoteErased, NoteLoad, NoteSnapshot, NoteUpkeep,
+    CloseWarehouse, DAYS_MAX, ERASED_MAX, ERROR_BYTES_MAX, ErasedAccounts, LOAD_SECONDS_MAX,
+    ListErased, NoteClosed, NoteErased, NoteLoad, NoteOwner, NoteSnapshot, NoteUpkeep,
     ReadLastOwner, ReadWarehouse, RequestUpkeep, Upkeep, WarehouseError, WarehouseSettings,
     WarehouseView, Warehouses,
 };
+use crate::warehouse::migration::KeysMoved;
 use crate::warehouse::reports::{BUILT_IN, Reports, Upgraded, Zones, add_built_in, upgrade};
 
 /// Most shards of a cluster, as the meta group allows them.
@@ -19,7 +20,7 @@ const SHARDS_MAX: u32 = 1_024;
 #[data]
 #[derive(Default)]
 pub(super) struct Warehouse {
-    view: WarehouseView,
+    pub(super) view: WarehouseView,
     /// Whether the built-in reports were added. Those that were deleted do not come back.
     is_seeded: bool,
 }
@@ -28,8 +29,15 @@ pub(super) type Cx<'a> = Context<'a, Warehouse>;
 
 impl Entity for Warehouse {
     type Kind = Warehouses;
-    type Tables =
-        (Rows<Erased>, Rows<Reports>, Rows<Zones>, Rows<Upgraded>, Rows<Noted>, Rows<LastOwner>);
+    type Tables = (
+        Rows<Erased>,
+        Rows<Reports>,
+        Rows<Zones>,
+        Rows<Upgraded>,
+        Rows<Noted>,
+        Rows<LastOwner>,
+        Rows<KeysMoved>,
+    );
 }
 
 /// Deleted accounts, numbered from 0. They stay, since events that name them may come at any time.
@@ -42,7 +50,7 @@ impl Table for Erased {
     type Row = UserId;
 }
 
-/// The accounts that were noted since release 5. Each deletion comes as a message, and again from the event log.
+/// The accounts of all [`NoteClosed`].
 pub(super) enum Noted {}
 
 impl Table for Noted {
@@ -52,7 +60,7 @@ impl Table for Noted {
     type Row = ();
 }
 
-/// The owner at the last [`CloseWarehouse`].
+/// The account of the last [`NoteOwner`].
 pub(super) enum LastOwner {}
 
 impl Table for LastOwner {
@@ -64,12 +72,6 @@ impl Table for LastOwner {
 
 impl WarehouseSettings {
     pub(super) fn check(&self) -> Result<(), WarehouseError> {
-        let is_key = |it: &String| (1..=CAPTURE_KEY_BYTES_MAX).contains(&it.len());
-        if self.capture_keys.len() > CAPTURE_KEYS_MAX || !self.capture_keys.iter().all(is_key) {
-            let expected =
-                format!("at most {CAPTURE_KEYS_MAX} keys of 1 to {CAPTURE_KEY_BYTES_MAX} bytes");
-            return Err(invalid("capture_keys", &expected));
-        }
         let numbers = [
             ("kept_days", self.kept_days, DAYS_MAX),
             ("snapshot_days", self.snapshot_days, DAYS_MAX),
@@ -96,10 +98,19 @@ pub(super) fn shortened(mut error: String) -> String {
 }
 
 impl Handle<WarehouseSettings> for Warehouse {
-    fn handle(&mut self, set: WarehouseSettings, cx: &mut Cx<'_>) -> Result<(), WarehouseError> {
+    fn handle(
+        &mut self,
+        mut set: WarehouseSettings,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), WarehouseError> {
         set.check()?;
         set.check_after(self.view.settings.as_ref())?;
 
+        // The sender may have read them before they were moved.
+        if cx.get::<KeysMoved>(&()).is_some() {
+            set.capture_keys.clear();
+        }
+        cx.send(&cx.key(), &NoteOwner(set.owner));
         if self.view.settings.replace(set).is_none() {
             self.view.upkeeps.wanted += 1;
         }
@@ -113,11 +124,25 @@ impl Handle<WarehouseSettings> for Warehouse {
 
 impl Handle<CloseWarehouse> for Warehouse {
     fn handle(&mut self, _: CloseWarehouse, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if let Some(settings) = self.view.settings.as_ref().filter(|_| cx.release().is_finalized())
-        {
-            cx.put::<LastOwner>(&(), &settings.owner);
+        if let Some(settings) = &self.view.settings {
+            cx.send(&cx.key(), &NoteOwner(settings.owner));
         }
         (self.view.settings, self.view.loaded_until, self.view.error) = Default::default();
+        Ok(())
+    }
+}
+
+impl Handle<NoteOwner> for Warehouse {
+    fn handle(&mut self, note: NoteOwner, cx: &mut Cx<'_>) -> Result<(), Never> {
+        cx.put::<LastOwner>(&(), &note.0);
+        Ok(())
+    }
+}
+
+impl Handle<NoteClosed> for Warehouse {
+    fn handle(&mut self, NoteClosed(user): NoteClosed, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.handle(NoteErased { users: vec![user] }, cx)?;
+        cx.put::<Noted>(&user, &());
         Ok(())
     }
 }
@@ -126,11 +151,8 @@ impl Handle<NoteErased> for Warehouse {
     fn handle(&mut self, note: NoteErased, cx: &mut Cx<'_>) -> Result<(), Never> {
         cx.prefetch::<Noted>(note.users.iter().copied());
         for user in note.users {
-            if cx.release().is_finalized() {
-                if cx.get::<Noted>(&user).is_some() {
-                    continue;
-                }
-                cx.put::<Noted>(&user, &());
+            if cx.get::<Noted>(&user).is_some() {
+                continue;
             }
             cx.put::<Erased>(&self.view.erasures.wanted, &user);
             self.view.erasures.wanted += 1;

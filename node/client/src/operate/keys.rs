@@ -8,7 +8,7 @@ use boot::world;
 use clap::{Args, Subcommand};
 use entity::{Id, Time};
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::asking::{Asking, OperateError};
 use super::moment;
@@ -60,7 +60,6 @@ struct Key {
     id: String,
     name: String,
     scopes: Vec<String>,
-    kind: String,
     created_by: Option<String>,
     expires_at: Option<Time>,
     last_used_at: Option<Time>,
@@ -84,7 +83,7 @@ impl Keys {
     pub async fn run(self) -> Result<(), OperateError> {
         match self.command {
             Command::List(asking) => {
-                let (answer, keys) = asking.list("keys").await?;
+                let (answer, keys) = list(&asking).await?;
                 print(&asking, &answer, &table(keys));
                 hint(
                     &asking,
@@ -103,10 +102,10 @@ impl Keys {
                 eprintln!("The key {id} is created. Its secret is not shown again.");
             }
             Command::Revoke { key, asking } => {
-                // The list needs the shards of all kinds of key; a revocation by id does not.
+                // The list also needs the shards of stores and the warehouse; a revocation by id does not.
                 let id = match key_id(&key).or(key.parse::<Id>().ok()) {
                     Some(id) => id.to_string(),
-                    None => find(asking.list("keys").await?.1, &key)?.id,
+                    None => find(list(&asking).await?.1, &key)?.id,
                 };
                 let answer = asking.send(Method::DELETE, &format!("keys/{id}"), None).await?;
                 let Key { name, .. } = read(&answer)?;
@@ -133,6 +132,19 @@ impl Keys {
     }
 }
 
+/// The keys of all pages.
+async fn list(asking: &Asking) -> Result<(Value, Vec<Key>), OperateError> {
+    let (mut items, mut path) = (Vec::new(), Some("keys".to_owned()));
+    while let Some(next) = path {
+        let (page, keys) = asking.list::<Value>(&next).await?;
+        items.extend(keys);
+        path = page["next"].as_str().map(|it| format!("keys?cursor={it}"));
+    }
+    let answer = json!({ "items": items, "next": null });
+    let keys = read(&answer["items"])?;
+    Ok((answer, keys))
+}
+
 /// The only key with a name or id.
 fn find(mut keys: Vec<Key>, wanted: &str) -> Result<Key, OperateError> {
     keys.retain(|it| it.id == wanted || it.name == wanted);
@@ -145,8 +157,7 @@ fn find(mut keys: Vec<Key>, wanted: &str) -> Result<Key, OperateError> {
 }
 
 fn table(keys: Vec<Key>) -> String {
-    let mut table =
-        Table::new(&["id", "name", "scopes", "kind", "expires", "last used", "created by"]);
+    let mut table = Table::new(&["id", "name", "scopes", "expires", "last used", "created by"]);
     for it in keys {
         let expires = match it.expires_at {
             Some(at) if at <= world::now() => format!("{} EXPIRED", moment::shown(at)),
@@ -155,7 +166,7 @@ fn table(keys: Vec<Key>) -> String {
         };
         let used = it.last_used_at.map_or("-".to_owned(), moment::shown);
         let creator = it.created_by.unwrap_or_else(|| "-".to_owned());
-        table.row(vec![it.id, it.name, it.scopes.join(","), it.kind, expires, used, creator]);
+        table.row(vec![it.id, it.name, it.scopes.join(","), expires, used, creator]);
     }
     table.to_string()
 }

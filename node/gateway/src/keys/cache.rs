@@ -1,22 +1,24 @@
-//! A node's copy of the keyring. A key that is in it is verified without another node.
+//! Verification of keys. One that is in the node's copy of the keyring needs no other node; the others come through the read cache.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::accounts::api::Digest;
 use base::api_keys::api::{
-    ApiKey, ApiKeyError, FindApiKey, KeyringId, ReadScopedKeys, ReadSigningSecret, ScopedKey,
-    ScopedKeys, key_id,
+    API_KEY_PREFIX, ApiKey, ApiKeyError, FindApiKey, KeyringId, ReadScopedKeys, ReadSigningSecret,
+    ScopedKey, ScopedKeys, is_copied, key_id,
 };
+use cluster::request::Failure;
 use entity::digest::sha256;
 use entity::{Id, Problem, Refusal, Time};
 use runtime::calls::{ask, ask_recent};
 use runtime::client::Client;
 use tasks::Shared;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
+use super::OldKeys;
 use crate::problem::{NOT_READY, TOKEN_EXPIRED, TOKEN_INVALID};
 
 /// Timeout for reading the keyring.
@@ -25,6 +27,9 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(1);
 /// A key that is missing in the copy is looked up if its id is at most this old, or this far ahead of the clock.
 const NEW_KEY_AGE_MAX: Duration = Duration::from_secs(30);
 
+/// Interval at which the key of an open connection is looked up again. With the read cache's lag it is under a second.
+const LOOKUP_PERIOD: Duration = Duration::from_millis(500);
+
 /// Verifies keys. Clones share state.
 #[derive(Clone, Debug)]
 pub struct KeyCache {
@@ -32,6 +37,7 @@ pub struct KeyCache {
     pub(super) known: watch::Sender<Known>,
     /// The uses that the keyring has not been told of.
     pub(super) uses: Arc<Shared<BTreeMap<Id, Time>>>,
+    pub(super) old: Arc<OnceLock<Box<dyn OldKeys>>>,
 }
 
 #[derive(Debug, Default)]
@@ -52,41 +58,36 @@ impl Known {
 
 impl KeyCache {
     pub(crate) fn new(client: Client) -> Self {
-        Self { client, known: watch::Sender::default(), uses: Arc::default() }
+        Self { client, known: watch::Sender::default(), uses: Arc::default(), old: Arc::default() }
     }
 
-    /// Finds the scoped key of a secret, and notes its use.
+    /// Finds the key of a secret, and notes its use.
     ///
     /// # Errors
     ///
-    /// 401 if it is unknown, revoked or expired; 503 if it may be new and the keyring does not answer.
+    /// 401 if it is unknown, revoked or expired; 503 if it is not in the copy, may exist, and the keyring does not answer.
     pub async fn verify(&self, secret: &str) -> Result<ApiKey, Problem> {
-        let ScopedKey { key, digest } = self.get(key_id(secret).ok_or_else(unknown)?).await?;
-        if !digest.is(&Digest(sha256(secret.as_bytes()))) {
-            return Err(unknown());
-        }
+        let found = if let Some(id) = key_id(secret).filter(|_| is_copied(secret)) {
+            let ScopedKey { key, digest } = self.get(id).await?;
+            digest.is(&Digest(sha256(secret.as_bytes()))).then_some(key)
+        } else {
+            Box::pin(self.look_up(secret)).await.map_err(|it| it.problem())?
+        };
+        let key = found.ok_or_else(unknown)?;
         self.check_expiry(&key)?;
         self.note_use(key.id);
         Ok(key)
     }
 
-    /// Finds the key of an application's client: a scoped key, or a plain API key in the form of one.
+    /// As [`KeyCache::verify`], for an application's client, which is not told why its key is refused.
     ///
     /// # Errors
     ///
     /// [`ApiKeyError::Unknown`], or it cannot be verified now.
     pub async fn verify_client(&self, secret: &str) -> Result<ApiKey, Problem> {
-        if key_id(secret).is_some() {
-            let uniform = |it: Problem| {
-                if it.class.status == 401 { ApiKeyError::Unknown.problem() } else { it }
-            };
-            return self.verify(secret).await.map_err(uniform);
-        }
-        let find = FindApiKey(Digest(sha256(secret.as_bytes())));
-        let found = ask_recent(&self.client, [(KeyringId::ONLY, find)]).await;
-        let key = found.map_err(|it| it.problem())?.remove(0).map_err(|it| it.problem())?;
-        self.note_use(key.id);
-        Ok(key.into_scoped())
+        let uniform =
+            |it: Problem| if it.class.status == 401 { ApiKeyError::Unknown.problem() } else { it };
+        self.verify(secret).await.map_err(uniform)
     }
 
     /// Finds a scoped key with its secret, for a protocol that verifies signatures. The secret comes through the read cache.
@@ -106,15 +107,25 @@ impl KeyCache {
         self.uses.with(|it| it.insert(id, self.client.now()));
     }
 
-    /// Waits until a scoped key that was verified is revoked or expires.
-    pub async fn ended(&self, key: &ApiKey) -> Problem {
+    /// Waits until a key that was verified is revoked or expires.
+    pub async fn ended(&self, key: &ApiKey, secret: &str) -> Problem {
         let mut known = self.known.subscribe();
         loop {
             if let Err(expired) = self.check_expiry(key) {
                 return expired;
             }
             let left = key.expires_at.map_or(Duration::MAX, |it| it.since(self.client.now()));
-            if timeout(left, known.wait_for(|it| it.get(key.id).is_none())).await.is_ok() {
+            let revoked = async {
+                if is_copied(secret) {
+                    drop(known.wait_for(|it| it.get(key.id).is_none()).await);
+                    return;
+                }
+                sleep(LOOKUP_PERIOD).await;
+                while !matches!(Box::pin(self.look_up(secret)).await, Ok(None)) {
+                    sleep(LOOKUP_PERIOD).await;
+                }
+            };
+            if timeout(left, revoked).await.is_ok() {
                 return unknown();
             }
         }
@@ -124,6 +135,16 @@ impl KeyCache {
     pub fn changed(&self) -> impl Future<Output = ()> + use<> {
         let mut known = self.known.subscribe();
         async move { known.changed().await.unwrap_or_default() }
+    }
+
+    async fn look_up(&self, secret: &str) -> Result<Option<ApiKey>, Failure> {
+        if !secret.starts_with(API_KEY_PREFIX) {
+            let Some(old) = self.old.get() else { return Ok(None) };
+            return old.find(secret).await;
+        }
+        let find = FindApiKey(Digest(sha256(secret.as_bytes())));
+        let found = ask_recent(&self.client, [(KeyringId::ONLY, find)]).await?.remove(0).ok();
+        Ok(if key_id(secret).is_some() { found } else { found.map(ApiKey::into_scoped) })
     }
 
     async fn get(&self, id: Id) -> Result<ScopedKey, Problem> {

@@ -1,165 +1,122 @@
-//! The one list of keys: those of the keyring, and those that services and settings hold themselves.
+//! The list of keys, in the order of their ids.
 
 use std::collections::BTreeMap;
-use std::fmt::Debug;
 
 use base::api_keys::api::{
-    ApiKey, KeyringId, ListApiKeys, ReadKeyCreators, ReadKeyUses, ReadScopedKeys, USES_MAX,
+    ApiKey, CAPTURE_SCOPE, ClientKey, KeyringId, ListApiKeys, ListClientKeys, ReadKeyUses,
+    ReadScopedKeys,
 };
 use base::page::PageLimit;
-use entity::digest::sha256;
-use entity::{Id, Operating, Problem, ProblemClass, Stop, Time};
+use entity::{Id, Operating, Problem, Stop, Time};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::KeyCache;
 use crate::admission::Pass;
-use crate::part::Mount;
 
-/// The key is part of some settings, and ends when they change.
-pub const NOT_REVOCABLE: ProblemClass = ProblemClass { status: 409, code: "key_not_revocable" };
+/// A page of keys.
+#[derive(JsonSchema, Serialize)]
+pub(super) struct KeyPage {
+    /// At most 100.
+    pub(super) items: Vec<ListedKey>,
+    /// Where to go on (`cursor`), when there are more.
+    next: Option<Id>,
+}
 
 /// A key without its secret.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
-pub struct ListedKey {
+pub(super) struct ListedKey {
     /// Names the key.
-    pub id: Id,
+    pub(super) id: Id,
     /// Names its holder.
-    pub name: String,
+    name: String,
     /// Its permissions.
-    pub scopes: Vec<String>,
+    scopes: Vec<String>,
     /// How it was created.
-    pub kind: KeyKind,
+    pub(super) kind: KeyKind,
     /// When it was created, if that is known.
-    pub created_at: Option<Time>,
+    created_at: Option<Time>,
     /// The key that has created it, and with which it is revoked.
-    pub created_by: Option<Id>,
+    created_by: Option<Id>,
     /// When it expires.
-    pub expires_at: Option<Time>,
-    /// When it was last used. Only the kinds `keyring` and `api_key` record that.
-    pub last_used_at: Option<Time>,
+    expires_at: Option<Time>,
+    /// When it was last used.
+    last_used_at: Option<Time>,
 }
 
-/// How a key was created.
+/// How a key was created. New keys have the kind `keyring`.
 #[derive(Clone, Copy, Debug, JsonSchema, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum KeyKind {
+pub(super) enum KeyKind {
     /// By `CreateKey`.
     Keyring,
-    /// By `CreateApiKey`.
+    /// As a plain API key.
     ApiKey,
-    /// As an access key of a store.
+    /// As a key of one store.
     StoreKey,
-    /// Among the `capture_keys` of the warehouse.
+    /// In the settings of the warehouse.
     CaptureKey,
-    /// In the settings of the node that answers.
-    Setting,
-}
-
-/// Keys that are held outside the keyring.
-pub trait KeySource: Debug + Send + Sync {
-    /// Lists all of them.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
-    fn list(&self, cx: &mut Operating<'_>) -> Result<Vec<ListedKey>, Stop>;
-
-    /// Revokes one that it has listed.
-    ///
-    /// # Errors
-    ///
-    /// [`NOT_REVOCABLE`], with what to do instead.
-    fn revoke(&self, key: &ListedKey, cx: &mut Operating<'_>) -> Result<(), Stop>;
-}
-
-/// A key in the settings of the node.
-#[derive(Debug)]
-struct SettingKey(ListedKey);
-
-impl KeySource for SettingKey {
-    fn list(&self, _: &mut Operating<'_>) -> Result<Vec<ListedKey>, Stop> {
-        Ok(vec![self.0.clone()])
-    }
-
-    fn revoke(&self, key: &ListedKey, _: &mut Operating<'_>) -> Result<(), Stop> {
-        let detail =
-            format!("Remove `{}` from the settings of each node, and restart it.", key.name);
-        Err(Stop::Refused(NOT_REVOCABLE.because(detail)))
-    }
-}
-
-impl Mount<'_> {
-    /// Adds keys to the list.
-    pub fn key_source(&mut self, source: impl KeySource + 'static) {
-        self.declarations.sources.push(Box::new(source));
-    }
-
-    /// Adds the key of a setting to the list, with the scope that replaces it.
-    pub fn setting_key(&mut self, setting: &str, scope: &str) {
-        self.key_source(SettingKey(ListedKey::named(KeyKind::Setting, setting, scope)));
-    }
 }
 
 impl ListedKey {
-    /// A key that has an id.
-    pub fn of(kind: KeyKind, ApiKey { id, name, scopes, expires_at }: ApiKey) -> Self {
-        Self {
-            id,
-            name,
-            scopes,
-            kind,
-            created_at: Some(id.time()),
-            created_by: None,
-            expires_at,
-            last_used_at: None,
-        }
+    pub(super) fn of(kind: KeyKind, key: ApiKey, created_by: Option<Id>) -> Self {
+        let ApiKey { id, name, scopes, expires_at } = key;
+        let created_at = Some(id.time()).filter(|it| *it != Time(0));
+        Self { id, name, scopes, kind, created_at, created_by, expires_at, last_used_at: None }
     }
 
-    /// A key whose id follows from its name.
-    pub fn named(kind: KeyKind, name: &str, scope: &str) -> Self {
-        let bits = *sha256(name.as_bytes()).first_chunk().expect("a digest has 32 bytes");
-        let (id, scopes) = (Id(u64::from_be_bytes(bits).into()), vec![scope.to_owned()]);
-        let key = ApiKey { id, name: name.to_owned(), scopes, expires_at: None };
-        Self { created_at: None, ..Self::of(kind, key) }
+    /// A key that a store or the warehouse has made.
+    pub(super) fn old(key: ApiKey) -> Self {
+        let kind =
+            if key.has_scope(CAPTURE_SCOPE) { KeyKind::CaptureKey } else { KeyKind::StoreKey };
+        Self::of(kind, key, None)
     }
 }
 
-/// The scoped keys and the plain API keys: all of them, or the one with an id.
-pub(super) async fn of_keyring(
+/// The page that begins at an id, of the keyring's keys and those `outside` it.
+pub(super) async fn page(
     pass: &Pass,
     cache: &KeyCache,
-    only: Option<Id>,
-) -> Result<Vec<ListedKey>, Problem> {
-    let (keyring, read) = (&KeyringId::ONLY, ReadScopedKeys { known: None });
-    let scoped = pass.run(|cx| Ok(cx.ask(keyring, &read)??.keys)).await?;
-    let creators =
-        pass.run(|cx| cx.if_supported(|cx| Ok(cx.ask(keyring, &ReadKeyCreators {})??.creators)));
-    let creators: BTreeMap<_, _> = creators.await?.into_iter().flatten().collect();
-    let listed = |key: ApiKey| ListedKey {
-        created_by: creators.get(&key.id).copied(),
-        ..ListedKey::of(KeyKind::Keyring, key)
-    };
-    let mut keys: Vec<_> = scoped.into_iter().map(|it| listed(it.key)).collect();
-    let mut cursor = only.or(Some(Id::MIN));
-    while cursor.is_some() {
-        let list = ListApiKeys { limit: PageLimit::MAX, cursor };
-        let page = pass.run(|cx| Ok(cx.ask(keyring, &list)??)).await?;
-        keys.extend(
-            page.api_keys.into_iter().map(|it| ListedKey::of(KeyKind::ApiKey, it.into_scoped())),
-        );
-        cursor = page.next.filter(|_| only.is_none());
-    }
-    keys.retain(|it| only.is_none_or(|id| id == it.id));
+    (from, limit): (Id, PageLimit),
+    outside: Vec<ApiKey>,
+) -> Result<KeyPage, Problem> {
+    let (inside, next_plain) = pass.run(|cx| of_keyring(from, limit, cx)).await?;
+    let all = outside.into_iter().map(ListedKey::old).chain(inside);
+    let all: BTreeMap<_, _> = all.map(|it| (it.id, it)).collect();
+    let next = all.keys().nth(limit.items()).copied().into_iter().chain(next_plain).min();
+    let mut items: Vec<_> = all.into_values().take(limit.items()).collect();
 
-    let unreported = cache.uses.with(|it| it.clone());
-    for keys in keys.chunks_mut(USES_MAX) {
-        let read = ReadKeyUses { ids: keys.iter().map(|it| it.id).collect() };
-        let uses = pass.run(|cx| Ok(cx.ask(keyring, &read)??.uses)).await?;
-        let uses: BTreeMap<_, _> = uses.into_iter().collect();
-        for key in keys {
-            key.last_used_at = uses.get(&key.id).max(unreported.get(&key.id)).copied();
-        }
+    let read = ReadKeyUses { ids: items.iter().map(|it| it.id).collect() };
+    let uses = pass.run(|cx| Ok(cx.ask(&KeyringId::ONLY, &read)??.uses)).await?;
+    let uses: BTreeMap<_, _> = uses.into_iter().collect();
+    for key in &mut items {
+        let unreported = cache.uses.with(|it| it.get(&key.id).copied());
+        key.last_used_at = uses.get(&key.id).copied().max(unreported);
     }
-    Ok(keys)
+    Ok(KeyPage { items, next })
+}
+
+/// The first keys of each table, and the id of the first plain API key that is not among them.
+fn of_keyring(
+    from: Id,
+    limit: PageLimit,
+    cx: &mut Operating<'_>,
+) -> Result<(Vec<ListedKey>, Option<Id>), Stop> {
+    let (keyring, list) = (&KeyringId::ONLY, ListApiKeys { limit, cursor: Some(from) });
+    let scoped = cx.ask(keyring, &ReadScopedKeys { known: None })??.keys;
+    let plain = cx.ask(keyring, &list)??;
+    let list = ListClientKeys(list);
+    let clients = cx.if_supported(|cx| Ok(cx.ask(keyring, &list)??))?.unwrap_or_default();
+
+    let creators: BTreeMap<_, _> = clients.creators.into_iter().collect();
+    let scoped = scoped.into_iter().filter(|it| it.key.id >= from).map(|it| {
+        let creator = creators.get(&it.key.id).copied();
+        ListedKey::of(KeyKind::Keyring, it.key, creator)
+    });
+    let client = |ClientKey { key, creator, is_adopted, .. }| {
+        if is_adopted { ListedKey::old(key) } else { ListedKey::of(KeyKind::Keyring, key, creator) }
+    };
+    let of_plain = |key: ApiKey| ListedKey::of(KeyKind::ApiKey, key.into_scoped(), None);
+    let keys = scoped.chain(clients.keys.into_iter().map(client));
+    Ok((keys.chain(plain.api_keys.into_iter().map(of_plain)).collect(), plain.next))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use axum::response::Response;
 use base::api_keys::api::{ApiKey, CreateKey, DeleteApiKey, KeyringError, KeyringId};
+use base::page::PageLimit;
 use entity::Method::{Delete, Get, Post};
 use entity::permission::ALL;
 use entity::route::Access;
@@ -12,20 +13,21 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::json;
 
-use super::listing::of_keyring;
-use super::scopes::OUTLIVES;
-use super::{Declarations, KeyKind, ListedKey, NOT_REVOCABLE};
+use super::Declarations;
+use super::listing::{KeyKind, KeyPage, ListedKey, page};
 use crate::action::{Action, Invocation, Nothing};
 use crate::adapter::AdapterRequest;
 use crate::admission::Pass;
 use crate::audit::OPERATOR_TOKEN;
 use crate::page::Page;
+use crate::paging::{Wanted, own_parameters};
 use crate::part::Mount;
-use crate::problem::{INVALID_INPUT, NOT_FOUND, TIMEOUT};
+use crate::problem::{DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, TIMEOUT};
 
 const KEYS: &str = "/v2/operator/keys";
 
 const KEY_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "key_unknown" };
+const OUTLIVES: ProblemClass = ProblemClass { status: 403, code: "key_outlives_creator" };
 const SCOPE_UNKNOWN: ProblemClass = ProblemClass { status: 422, code: "scope_unknown" };
 
 /// A new key.
@@ -65,47 +67,44 @@ pub(super) fn add(node: &mut Mount<'_>) {
         "/v2/operator/keys/{id}",
         "Revokes a key, and the keys that it has created: nodes refuse them within a second.",
     );
-    node.add_action(
-        &action("RevokeKey", Delete, path, summary, &[KEY_UNKNOWN, NOT_REVOCABLE]),
-        bytes_max,
-        revoke,
-    );
+    node.add_action(&action("RevokeKey", Delete, path, summary, &[KEY_UNKNOWN]), bytes_max, revoke);
     let (path, summary) = ("/v2/operator/whoami", "Shows the key of the request.");
     node.add_action(&action("ReadOwnKey", Get, path, summary, &[]), bytes_max, |it, Nothing {}| {
         std::future::ready(Ok(own_key(it.pass.key().cloned())))
     });
-
-    let page = Page::json(
-        "ListKeyring",
-        KEYS,
-        "Lists the keys of all kinds, but not those that users create.",
-    );
-    let page = list_page::<ListedKey>(node, &page);
-    node.add_page(&page, |request, pass| list(request, pass.expect("it is for operators")));
-    let page =
-        Page::json("ListScopes", "/v2/operator/scopes", "Lists the scopes that a key can have.");
-    let page = list_page::<ScopeView>(node, &page);
-    node.page(&page, async |request: AdapterRequest| {
-        let scopes = scopes(request.gateway.declarations());
-        Ok(Response::new(json!({ "items": scopes }).to_string().into()))
-    });
+    add_lists(node);
 
     let changes = Permission::ALL.naming(&["key/id", "name", "scopes", "expires_at"]);
     node.permit(changes.read_only(), &["CreateKey", "ListKeyring", "RevokeKey"]);
     node.permit(Permission::ANY_KEY, &["ListScopes", "ReadOwnKey"]);
 }
 
-fn list_page<T: JsonSchema>(node: &mut Mount<'_>, page: &Page) -> Page {
-    let items = node.description.schema::<Vec<T>>();
-    let schema =
-        json!({ "type": "object", "required": ["items"], "properties": { "items": items } });
-    Page {
+fn add_lists(node: &mut Mount<'_>) {
+    let key_list = Page {
         access: Access::Operator,
-        schema,
+        schema: node.description.schema::<KeyPage>(),
+        problems: &[DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, TIMEOUT],
+        ..Page::json("ListKeyring", KEYS, "Lists the keys, but not those that users create.")
+    };
+    node.add_page(&key_list, |request, pass| list(request, pass.expect("it is for operators")));
+    for (.., operation) in node.description.operations() {
+        if operation["operationId"] == key_list.name {
+            operation["parameters"] = own_parameters();
+        }
+    }
+
+    let items = node.description.schema::<Vec<ScopeView>>();
+    let scope_list = Page {
+        access: Access::Operator,
+        schema: json!({ "type": "object", "required": ["items"], "properties": { "items": items } }),
         problems: &[NOT_FOUND, TIMEOUT],
         list: Some("items"),
-        ..*page
-    }
+        ..Page::json("ListScopes", "/v2/operator/scopes", "Lists the scopes that a key can have.")
+    };
+    node.page(&scope_list, async |request: AdapterRequest| {
+        let scopes = scopes(request.gateway.declarations());
+        Ok(Response::new(json!({ "items": scopes }).to_string().into()))
+    });
 }
 
 async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey, Problem> {
@@ -135,38 +134,46 @@ async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey,
             .because(format!("Your key expires at {end}. Let the new one expire by then, or create it with the operator token.")));
     }
 
-    let is_finalized = gateway.client.router().roster().release().is_finalized();
-    let created_by = pass.key().filter(|_| is_finalized).map(|it| it.id);
-    let (key, secret) = pass.run(|cx| create.run(created_by, signs, cx)).await?;
-    Ok(CreatedKey { key: ListedKey { created_by, ..ListedKey::of(KeyKind::Keyring, key) }, secret })
+    let creator = pass.key().map(|it| it.id);
+    let (key, secret, creator) = pass.run(|cx| create.run(creator, signs, cx)).await?;
+    Ok(CreatedKey { key: ListedKey::of(KeyKind::Keyring, key, creator), secret })
 }
 
 async fn revoke(invocation: Invocation, _: Nothing) -> Result<ListedKey, Problem> {
     let Invocation { request: AdapterRequest { gateway, .. }, pass, parameter, .. } = invocation;
     let unknown = || KEY_UNKNOWN.because("No key has this id. `roost keys list` lists them.");
     let id = parameter.parse().ok().ok_or_else(unknown)?;
-    if let Some(key) = of_keyring(&pass, gateway.keys(), Some(id)).await?.pop() {
-        pass.run(|cx| Ok(cx.call(&KeyringId::ONLY, &DeleteApiKey { id })??)).await?;
-        // This node refuses the very next request, without waiting for the stream.
-        gateway.keys().reload().await;
-        return Ok(key);
+    let start = (id, PageLimit::try_from(1).expect("a page may have one item"));
+    let find = || async {
+        let mut keys = page(&pass, gateway.keys(), start, Vec::new()).await?.items;
+        Ok::<_, Problem>(keys.pop().filter(|it| it.id == id))
+    };
+    let mut key = find().await?;
+    if key.as_ref().is_none_or(|it| matches!(it.kind, KeyKind::StoreKey | KeyKind::CaptureKey))
+        && let Some(old) = gateway.keys().old.get()
+    {
+        let removed = old.remove(id).await.map_err(|it| it.problem())?;
+        // It may have been moved meanwhile.
+        key = find().await?.or(removed.map(ListedKey::old));
     }
-    for source in &gateway.declarations().sources {
-        let keys = pass.run(|cx| source.list(cx)).await?;
-        if let Some(key) = keys.into_iter().find(|it| it.id == id) {
-            pass.run(|cx| source.revoke(&key, cx)).await?;
-            return Ok(key);
-        }
-    }
-    Err(unknown())
+    // Last, and also for an unknown key: a move that has read it earlier must not bring it back.
+    pass.run(|cx| Ok(cx.call(&KeyringId::ONLY, &DeleteApiKey { id })??)).await?;
+    // This node refuses the very next request, without waiting for the stream.
+    gateway.keys().reload().await;
+    key.ok_or_else(unknown)
 }
 
 async fn list(request: AdapterRequest, pass: Pass) -> Result<Response, Problem> {
-    let mut keys = of_keyring(&pass, request.gateway.keys(), None).await?;
-    for source in &request.gateway.declarations().sources {
-        keys.extend(pass.run(|cx| source.list(cx)).await?);
-    }
-    Ok(Response::new(json!({ "items": keys }).to_string().into()))
+    let AdapterRequest { gateway, head, .. } = request;
+    let Wanted { limit, cursor } = Wanted::in_query(head.uri.query().unwrap_or_default())?;
+    let (from, limit) = (cursor.unwrap_or(Id::MIN), limit.unwrap_or(PageLimit::MAX));
+    // These come first, so that a key that is being moved is in one of the two answers.
+    let outside = match gateway.keys().old.get() {
+        Some(old) => old.list(from, limit.items() + 1).await.map_err(|it| it.problem())?,
+        None => Vec::new(),
+    };
+    let keys = page(&pass, gateway.keys(), (from, limit), outside).await?;
+    Ok(Response::new(json!(keys).to_string().into()))
 }
 
 fn own_key(key: Option<ApiKey>) -> OwnKey {

@@ -4,20 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use entity::permission::ALL;
-use entity::{Permission, Problem, ProblemClass};
+use entity::{Permission, Problem};
 use serde_json::{Value, json};
 
+use super::ApiKey;
 use super::account_keys::AccountKeys;
-use super::{ApiKey, KeySource};
 use crate::admission::Target;
 use crate::endpoint::Endpoint;
 use crate::openapi::Description;
 use crate::part::Mount;
 use crate::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID};
 use crate::responses::add_problems;
-
-pub(super) const OUTLIVES: ProblemClass =
-    ProblemClass { status: 403, code: "key_outlives_creator" };
 
 /// Scopes with parameters, which a part interprets.
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +38,6 @@ pub(crate) struct Declarations {
     pub(super) scopes: BTreeMap<&'static str, BTreeSet<String>>,
     pub(super) public: BTreeSet<&'static str>,
     pub(super) forms: Vec<ScopeForm>,
-    pub(super) sources: Vec<Box<dyn KeySource>>,
     pub(super) account_keys: Vec<AccountKeys>,
     /// The names of the adapters that take the header `Roost-Act-As`.
     pub(crate) delegable: BTreeSet<&'static str>,
@@ -100,9 +96,6 @@ impl Declarations {
         operation["x-scopes"] = json!(scopes_of(permission, method));
         operation["x-audited"] = json!(permission.is_audited(method));
         add_problems(&mut operation["responses"], &[SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID]);
-        if permission.creates_independent_key {
-            add_problems(&mut operation["responses"], &[OUTLIVES]);
-        }
     }
 
     /// The permission that is declared for a request.
@@ -138,12 +131,6 @@ pub(crate) fn check_key(
 ) -> Result<(), Problem> {
     if !permission.admits(&key.scopes, method, resource) {
         return Err(scope_missing(permission));
-    }
-    if permission.creates_independent_key {
-        return Err(OUTLIVES.because(
-            "A key of this kind would outlast yours. Use `roost keys create NAME --scope stores:STORE` or `--scope api:WORD`, \
-             or the operator token.",
-        ));
     }
     Ok(())
 }

@@ -20,7 +20,7 @@ const PROTOBUF: &str = "application/octet-stream";
 pub(crate) fn describe(description: &mut Description) {
     transports(description);
     let text = "Calls a method of Centrifugo's server API, for channels in namespaces.\n\n\
-        It takes a key with the scope `realtime`, or that of `api_key_file`.";
+        It takes a key with the scope `realtime`.";
     Outline::new(SERVER_API.name, TAG, text)
         .secured("server_api")
         .required(

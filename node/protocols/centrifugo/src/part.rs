@@ -54,14 +54,10 @@ impl Part for Centrifugo {
         let described = described(&node.channels, status.as_ref(), &mut node.description.generator);
         node.description.extensions.insert("x-channels".to_owned(), described);
 
-        let scope = "realtime";
         node.permit(
-            Permission::of(scope).unaudited(),
+            Permission::of("realtime").unaudited(),
             &[namespaces::LEGACY_API.name, namespaces::SERVER_API.name],
         );
-        if self.settings.api_key_digest.is_some() {
-            node.setting_key("api_key_file", scope);
-        }
 
         let hub = Hub::new(gateway.driver.clone(), take(&mut node.channels), self.knobs, status);
         let broker = Broker::new(self.settings, gateway.driver.clone(), hub.clone());

@@ -10,14 +10,14 @@ use entity::{Problem, Refusal, Time};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use gateway::Gateway;
-use gateway::keys::{ApiKey, ApiKeyError, KeyCache, key_id};
+use gateway::keys::{ApiKey, ApiKeyError, KeyCache, is_copied};
 use gateway::problem::{NOT_READY, TOKEN_EXPIRED};
 use http_body_util::{BodyStream, StreamBody};
 use http_cache::Body;
 use jwt::Claims;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-/// Interval at which a token or an API key is verified again. The read cache answers.
+/// Interval at which a token, or a key that the node has no copy of, is verified again. The read cache answers.
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// How long a request goes on whose credentials cannot be verified: longer than a failover.
@@ -33,14 +33,14 @@ pub(crate) struct Revocation(Option<BoxFuture<'static, Problem>>);
 impl Revocation {
     /// Comes when a key is revoked or expires.
     pub(crate) fn of_key(keys: &KeyCache, key: &ApiKey, secret: &str) -> Self {
-        let keys = keys.clone();
-        if key_id(secret).is_some() {
+        let (keys, secret) = (keys.clone(), secret.to_owned());
+        if is_copied(&secret) {
             let key = key.clone();
-            let ended =
-                async move { keys.ended(&key).map(|_| ApiKeyError::Unknown.problem()).await };
+            let ended = async move {
+                keys.ended(&key, &secret).map(|_| ApiKeyError::Unknown.problem()).await
+            };
             return Self(Some(ended.boxed()));
         }
-        let secret = secret.to_owned();
         Self(Some(Box::pin(async move { refusal(|| keys.verify_client(&secret).boxed()).await })))
     }
 

@@ -1,4 +1,4 @@
-//! `roost stores`: key-value stores, their access keys, and import and export.
+//! `roost stores`: key-value stores, with import and export.
 
 use std::io::stdout;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use store_transfer::{JsonLines, Options, Output, compare, export, import};
 
 const PATH: &str = "/v2/stores";
 
-/// Shows the key-value stores of a cluster; creates, changes and deletes them and their access keys.
+/// Shows the key-value stores of a cluster; creates, changes and deletes them.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Stores {
     #[command(subcommand)]
@@ -55,32 +55,6 @@ enum Command {
     /// Deletes a store with all its keys. Cannot be undone.
     #[command(after_help = "Examples:\n  roost stores delete cache")]
     Delete(OfStore),
-    /// Creates an access key, and prints its secret and the URLs for Redis clients. The secret is never shown again.
-    #[command(after_help = "Examples:\n  roost stores create-key jobs --label workers\n  \
-        roost stores create-key cache --read-only --json\n\n\
-        If the nodes have a certificate, clients on other machines use rediss:// instead of redis://.")]
-    CreateKey {
-        #[command(flatten)]
-        of: OfStore,
-        /// What the key is for.
-        #[arg(long, value_name = "TEXT")]
-        label: Option<String>,
-        /// The key can only read.
-        #[arg(long)]
-        read_only: bool,
-    },
-    /// Lists the access keys of a store.
-    #[command(after_help = "Examples:\n  roost stores list-keys jobs")]
-    ListKeys(OfStore),
-    /// Deletes an access key. Its connections end within seconds.
-    #[command(after_help = "Examples:\n  roost stores delete-key jobs 0000000000000g000000000001")]
-    DeleteKey {
-        #[command(flatten)]
-        of: OfStore,
-        /// The id of the key.
-        #[arg(value_parser = word)]
-        id: String,
-    },
     #[command(flatten)]
     Transfer(Transfer),
 }
@@ -127,7 +101,7 @@ struct SourceAndStore {
 
 #[derive(Args, Clone, Debug)]
 struct TransferFlags {
-    /// The URL of the store, as `roost stores create-key` prints it.
+    /// The URL of the store, with a secret from `roost keys create NAME --scope stores:STORE`.
     #[arg(long, value_name = "URL", env = "STORE_URL", hide_env_values = true)]
     store: String,
     /// Prints a line of JSON for each finding, and one for the summary.
@@ -175,25 +149,6 @@ struct Usage {
     evicted_keys: u64,
 }
 
-#[derive(Deserialize)]
-struct AccessKey {
-    id: String,
-    label: String,
-    is_read_only: bool,
-    created_at: String,
-}
-
-#[derive(Deserialize)]
-struct CreatedKey {
-    id: String,
-    secret: String,
-}
-
-#[derive(Deserialize)]
-struct Port {
-    address: String,
-}
-
 impl Stores {
     /// Does what the command says.
     pub(crate) async fn run(self) -> Result<(), OperateError> {
@@ -206,16 +161,11 @@ impl Stores {
                 of.show(&of.asking.request(Method::POST, PATH.to_owned(), Some(body)).await?)
             }
             Command::Set { of, budget } => {
-                of.show(&of.send(Method::PUT, "", Some(budget.body())).await?)
+                of.show(&of.send(Method::PUT, Some(budget.body())).await?)
             }
-            Command::Delete(of) => of.delete("", "The store is deleted.").await,
-            Command::CreateKey { of, label, read_only } => {
-                let label = label.unwrap_or_default();
-                of.create_key(json!({ "label": label, "is_read_only": read_only })).await
-            }
-            Command::ListKeys(of) => of.list_keys().await,
-            Command::DeleteKey { of, id } => {
-                of.delete(&format!("/access-keys/{id}"), "The access key is deleted.").await
+            Command::Delete(of) => {
+                print(&of.asking, &of.send(Method::DELETE, None).await?, "The store is deleted.");
+                Ok(())
             }
             Command::Transfer(transfer) => {
                 transfer.run().map_err(|it| OperateError::Refused(it.to_string()))
@@ -247,62 +197,14 @@ impl TransferFlags {
 }
 
 impl OfStore {
-    async fn create_key(&self, body: Value) -> Result<(), OperateError> {
-        // First, so that no secret is lost if this fails.
-        let ports = self.asking.send(Method::GET, "store-ports", None).await?;
-        let ports: Vec<Port> = read(&ports["ports"])?;
-        let mut answer = self.send(Method::POST, "/access-keys", Some(body)).await?;
-        let CreatedKey { id, secret } = read(&answer)?;
-
-        let url = |it: &Port| format!("redis://{}:{secret}@{}", self.store, it.address);
-        let urls: Vec<_> = ports.iter().map(url).collect();
-        let mut lines = vec![format!("id      {id}"), format!("secret  {secret}")];
-        lines.extend(urls.iter().map(|it| format!("url     {it}")));
-        lines.push("The secret is not shown again.".to_owned());
-        if urls.is_empty() {
-            lines
-                .push("No node has a Redis port: set `listen` in the section [stores].".to_owned());
-        }
-        answer["urls"] = json!(urls);
-        print(&self.asking, &answer, &lines.join("\n"));
-        Ok(())
-    }
-
-    async fn list_keys(&self) -> Result<(), OperateError> {
-        let answer = self.send(Method::GET, "/access-keys", None).await?;
-        let mut table = Table::new(&["id", "access", "created", "label"]);
-        for key in read::<Vec<AccessKey>>(&answer["items"])? {
-            let access = if key.is_read_only { "read-only" } else { "read-write" };
-            let label = or_dash(&key.label.replace(char::is_control, " "));
-            table.row(vec![key.id, access.to_owned(), key.created_at, label]);
-        }
-        print(&self.asking, &answer, &table.to_string());
-        hint(
-            &self.asking,
-            &answer["items"],
-            "There are no access keys. Create one with `roost stores create-key STORE`.",
-        );
-        Ok(())
-    }
-
-    async fn delete(&self, below: &str, done: &str) -> Result<(), OperateError> {
-        print(&self.asking, &self.send(Method::DELETE, below, None).await?, done);
-        Ok(())
-    }
-
     fn show(&self, store: &Value) -> Result<(), OperateError> {
         print(&self.asking, store, &store_table(&[read(store)?]));
         Ok(())
     }
 
-    /// Sends a request to a path below that of the store.
-    async fn send(
-        &self,
-        method: Method,
-        below: &str,
-        body: Option<Value>,
-    ) -> Result<Value, OperateError> {
-        self.asking.request(method, format!("{PATH}/{}{below}", self.store), body).await
+    /// Sends a request to the path of the store.
+    async fn send(&self, method: Method, body: Option<Value>) -> Result<Value, OperateError> {
+        self.asking.request(method, format!("{PATH}/{}", self.store), body).await
     }
 }
 

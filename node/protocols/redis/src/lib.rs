@@ -10,7 +10,7 @@
 //! | `memory` | memory limit for the buffers of all connections |
 //! | `connection`, `pipeline` | one connection; its calls that are not answered yet |
 //! | `session`, `clients` | its own commands: `AUTH`, `HELLO`; `CLIENT` |
-//! | `keyring` | scopes of stores; their access keys in the list of all keys |
+//! | `keyring` | scopes of stores |
 //! | `transaction` | `MULTI`, `WATCH`, `EXEC` |
 //! | `routing` | partition of a call; commands for all partitions |
 //! | `subscriptions` | `SUBSCRIBE` and its relatives |

@@ -103,7 +103,6 @@ impl Part for RedisPort {
             problems: &[],
         };
         node.scope_form(keyring::FORM);
-        node.key_source(keyring::StoreKeys);
         node.permit(Permission::of(STORES_SCOPE).read_only(), &[ports.name]);
         node.action(&ports, &server, topology::list_ports);
 

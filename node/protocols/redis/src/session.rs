@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use entity::{Id, Operating, Stop};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
-use gateway::keys::{ApiKey, key_id};
+use gateway::keys::{ApiKey, is_key};
 use gateway::limiter::Scope;
 use keys::stores::api::{AddStore, AddStoreError, CATALOG, STORE_DATA, Store, StoreName};
 use keys::stores::commands::dispatch::{Command, NO_PERMISSION, arity_error, database, shown};
@@ -32,11 +32,10 @@ const PIPELINED: [&str; 7] = ["discard", "echo", "exec", "multi", "ping", "selec
 /// What a connection may use.
 pub(crate) struct Grant {
     pub(crate) store: Arc<OpenStore>,
-    /// The secret of its access key; none on the open store.
+    /// The secret of its key; none on the open store.
     pub(crate) secret: Option<String>,
-    key: Option<Id>,
-    /// The id and the end of its key, if that is one of the keyring.
-    scoped: Option<(Id, Shared<BoxFuture<'static, ()>>)>,
+    /// The id and the end of its key.
+    key: Option<(Id, Shared<BoxFuture<'static, ()>>)>,
     pub(crate) is_read_only: bool,
     changes: watch::Receiver<Option<Store>>,
     pub(crate) origin: Arc<Origin>,
@@ -44,15 +43,13 @@ pub(crate) struct Grant {
     pub(crate) command: Option<&'static Command>,
 }
 
-/// Waits until the access key or the store of a connection is deleted, or its key has expired.
+/// Waits until the key or the store of a connection is deleted, or its key has expired.
 pub(crate) async fn revoked(grant: &mut Option<Grant>) {
-    let Some(Grant { store, key, scoped, changes, .. }) = grant else {
+    let Some(Grant { store, key, changes, .. }) = grant else {
         return std::future::pending().await;
     };
-    let has_key =
-        |store: &Store| key.is_none_or(|key| store.access_keys.iter().any(|it| it.view.id == key));
-    let deleted = async { drop(changes.wait_for(|it| !it.as_ref().is_some_and(has_key)).await) };
-    let Some((id, ended)) = scoped else { return deleted.await };
+    let deleted = async { drop(changes.wait_for(Option::is_none).await) };
+    let Some((id, ended)) = key else { return deleted.await };
     // A connection waits anew after each batch of calls.
     store.backend.gateway.keys().note_use(*id);
     tokio::select! {
@@ -171,26 +168,13 @@ impl Connection {
                 added => Ok(Some(added?)),
             },
         };
-        self.admit(&name, None, None, operation).await
-    }
-
-    async fn sign_in(&mut self, user: &[u8], secret: &[u8]) -> Result<(), Error> {
-        let secret = str::from_utf8(secret).or(Err(WRONG_PASSWORD))?;
-        if key_id(secret).is_some() {
-            return Box::pin(self.sign_in_by_keyring(user, secret)).await;
-        }
-        let name = StoreName::of_secret(secret)
-            .filter(|it| user == b"default" || user == it.to_string().as_bytes());
-        let name = name.ok_or(WRONG_PASSWORD)?;
-        self.admit(&name, Some(secret), None, |cx| {
-            find(cx, &name, |it| it.key_of(secret).is_some())
-        })
-        .await
+        self.admit(&name, None, operation).await
     }
 
     /// The user is the name of the store. A key for one store needs none.
-    async fn sign_in_by_keyring(&mut self, user: &[u8], secret: &str) -> Result<(), Error> {
-        let key = self.server.gateway.keys().verify(secret).await;
+    async fn sign_in(&mut self, user: &[u8], secret: &[u8]) -> Result<(), Error> {
+        let secret = str::from_utf8(secret).ok().filter(|it| is_key(it)).ok_or(WRONG_PASSWORD)?;
+        let key = Box::pin(self.server.gateway.keys().verify(secret)).await;
         let key =
             key.map_err(
                 |it| if it.class.status == 401 { WRONG_PASSWORD } else { errors::TRY_AGAIN },
@@ -198,14 +182,13 @@ impl Connection {
         let name = only_store(&key.scopes).filter(|_| user == b"default");
         let name = name.or_else(|| str::from_utf8(user).ok()?.parse().ok());
         let name = name.filter(|it| opens(&key, "GET", it)).ok_or(WRONG_PASSWORD)?;
-        self.admit(&name, Some(secret), Some(key), |cx| find(cx, &name, |_| true)).await
+        self.admit(&name, Some((key, secret)), |cx| find(cx, &name, |_| true)).await
     }
 
     async fn admit(
         &mut self,
         name: &StoreName,
-        secret: Option<&str>,
-        scoped: Option<ApiKey>,
+        key: Option<(ApiKey, &str)>,
         find: impl Fn(&mut Operating<'_>) -> Result<Option<Store>, Stop>,
     ) -> Result<(), Error> {
         let pass = enter(&self.server.gateway, &self.visitor, None, Scope::All)
@@ -213,7 +196,6 @@ impl Connection {
             .map_err(|it| errors::of_problem(&it))?;
         let store =
             run_until(&pass, Instant::now() + DEADLINE, find).await?.ok_or(WRONG_PASSWORD)?;
-        let key = secret.and_then(|it| store.key_of(it)).cloned();
         let store = OpenStore::of(&self.server, name.clone(), store).await?;
 
         if self.grant.as_ref().is_some_and(|it| !Arc::ptr_eq(&it.store, &store)) {
@@ -227,21 +209,14 @@ impl Connection {
         let origin = Arc::new(Origin { statistics, address: self.from, name: client_name });
         store.clients.with(|all| all.insert(self.id, client));
         let changes = store.backend.store.subscribe();
-        let is_read_only = key.as_ref().is_some_and(|it| it.is_read_only)
-            || scoped.as_ref().is_some_and(|it| !opens(it, "PUT", name));
-        let keys = self.server.gateway.keys().clone();
-        let scoped = scoped
-            .map(|key| (key.id, async move { drop(keys.ended(&key).await) }.boxed().shared()));
-        self.grant = Some(Grant {
-            store,
-            secret: secret.map(ToOwned::to_owned),
-            key: key.map(|it| it.id),
-            scoped,
-            is_read_only,
-            changes,
-            origin,
-            command: None,
+        let is_read_only = key.as_ref().is_some_and(|it| !opens(&it.0, "PUT", name));
+        let (keys, secret) =
+            (self.server.gateway.keys().clone(), key.as_ref().map(|it| it.1.to_owned()));
+        let key = key.zip(secret.clone()).map(|((key, _), secret)| {
+            (key.id, async move { drop(keys.ended(&key, &secret).await) }.boxed().shared())
         });
+        self.grant =
+            Some(Grant { store, secret, key, is_read_only, changes, origin, command: None });
         self.socket.parser.is_authenticated = true;
         self.open_inbox();
         Ok(())

@@ -199,7 +199,7 @@ async fn refresh(open: Weak<OpenStore>) {
     }
 }
 
-/// Finds a store that is as wanted. The cache may lack one that has just been created, or its new key.
+/// Finds a store that is as wanted. The cache may lack one that has just been created.
 pub(crate) fn find(
     cx: &mut Operating<'_>,
     name: &StoreName,

@@ -7,7 +7,7 @@ const GROUPS: [(&str, &str); 8] = [
     ("Get started", "setup dev node new login logout completions"),
     ("Monitor", "status logs alert-rules alert-receivers silences audit-log event-consumers"),
     ("Cluster", "nodes shards regions blobs backups finalize recover resume bench"),
-    ("Access", "keys api-keys access-keys token credentials limits"),
+    ("Access", "keys access-keys token credentials limits"),
     ("Members", "users moderators reserved-handles broadcasts templates import"),
     ("Data", "entities stores buckets files sync search warehouse reports"),
     ("Background work", "queues schedules sagas dead-letters crawls webhooks"),

@@ -4,11 +4,6 @@ use gateway::nouns::{Noun, Verb};
 
 pub(crate) const NOUNS: &[Noun] = &[
     Noun::new("access-keys", "Manages the S3 access keys of your account", ACCESS_KEYS),
-    Noun::new(
-        "api-keys",
-        "Manages the keys that upstreams and flags ask of their clients",
-        API_KEYS,
-    ),
     Noun::new("audit-log", "Searches the changes that operators have made", &[]),
     Noun::extend("backups", &[]),
     Noun::new("broadcasts", "Notifies all subscribers of a topic", BROADCASTS),
@@ -48,16 +43,6 @@ const ACCESS_KEYS: &[Verb] = &[
     ),
     Verb::route("create", "POST /v2/me/access-keys").example("--bucket photos"),
     Verb::route("delete", "DELETE /v2/me/access-keys/{access_key_id}").example("ID"),
-];
-
-const API_KEYS: &[Verb] = &[
-    Verb::route("list", "GET /v2/operator/api-keys").table(
-        "id name scopes expires_at",
-        "There are no API keys. Create one with `roost api-keys create NAME`.",
-    ),
-    Verb::route("create", "POST /v2/operator/api-keys").takes("<name>").example("partner"),
-    Verb::route("delete", "DELETE /v2/operator/api-keys/{id}")
-        .example("0000000000000g000000000001"),
 ];
 
 const BROADCASTS: &[Verb] = &[

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::error::ErrorKind;
 use clap::{Arg, Command};
 use clap_complete::Shell;
 use entity::Service;
@@ -63,6 +64,19 @@ impl<'a> Tree<'a> {
         let shown = shown.into_values().map(with_examples).map(group_flags);
         Self { definition: with_headings(root.subcommands(shown)), actions }
     }
+}
+
+/// The error for a line whose noun is followed by a flag of its verbs. The parser would blame the flag.
+pub(crate) fn missing_verb(program: &Command) -> Option<clap::Error> {
+    let mut words = std::env::args_os().skip(1);
+    let (noun, word) = (program.find_subcommand(words.next()?)?, words.next()?);
+    let flag = word.to_str()?.strip_prefix("--")?.split('=').next();
+    let takes = |it: &Command| it.get_arguments().any(|it| it.get_long() == flag);
+    let verbs: Vec<_> = noun.get_subcommands().map(Command::get_name).collect();
+    let why =
+        format!("a verb is missing. Write one of these before the flags: {}", verbs.join(", "));
+    (!takes(noun) && noun.get_subcommands().any(takes))
+        .then(|| noun.clone().error(ErrorKind::MissingSubcommand, why))
 }
 
 /// Defines the verbs of a noun, in the order of the help: `list` first, and those that cannot be undone last.

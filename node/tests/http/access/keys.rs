@@ -5,7 +5,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use actors::accounts::api::Digest;
+use actors::api_keys::api::{AddApiKey, ApiKey, KeyringId, SCOPED_KEYS_MAX};
+use entity::digest::sha256;
+use futures::{FutureExt, StreamExt, stream};
 use rig::{Answer, Rig, ask, quick, rig};
+use runtime::calls::{call, reply};
 use serde_json::{Value, json};
 use testkit::{curl_signed, matching, until};
 
@@ -19,7 +24,7 @@ const PRIVATE: &str = "GetKey InspectJob InspectJobs ListAlertReceivers ListCase
     ListFlags ReadFlag ListWebhooks ReadWebhookDelivery ReadWebhookSecret SearchLogs";
 
 /// Operations that would give a key more than its system.
-const FOR_ALL_RIGHTS: &str = "CreateApiKey CreateKey CreateStoreKey DeleteApiKey DeployFunction EnqueueJob GrantModerator \
+const FOR_ALL_RIGHTS: &str = "CreateKey DeployFunction EnqueueJob GrantModerator \
     InspectJob InspectJobs ListDeadLetters MoveBlobs RevokeKey SetSystemSchedule SetUpstream SetWarehouse StartBackup StartRestore";
 
 /// All operations that are no `GET` and leave no entry.
@@ -35,6 +40,16 @@ pub(crate) struct Key {
 }
 
 impl Key {
+    /// Adds a plain API key that is called `erp`, whose scopes are words of an application.
+    pub(crate) async fn plain(rig: &Rig, words: &[&str]) -> Self {
+        let (id, scopes) = (boot::world::id(), words.iter().map(|it| (*it).to_owned()).collect());
+        let secret = format!("roost_key_{id}");
+        let key = ApiKey { id, name: "erp".to_owned(), scopes, expires_at: None };
+        let add = AddApiKey { key, digest: Digest(sha256(secret.as_bytes())) };
+        reply(call(&rig.client, &KeyringId::ONLY, &add).await).expect("it is valid");
+        Self { id: id.to_string(), secret }
+    }
+
     /// Creates a key that is called `app`.
     pub(crate) async fn new(rig: &Rig, scopes: &[&str]) -> Self {
         Self::of(
@@ -59,6 +74,17 @@ pub(crate) async fn send(rig: &Rig, token: &str, line: &str, body: Value) -> Ans
     let prefix = if line.contains(" /") { " " } else { " /v2/operator/" };
     let request = ask(&line.replacen(' ', prefix, 1)).token(token);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
+}
+
+/// The keys of all pages.
+pub(super) async fn listed(rig: &Rig) -> Vec<Value> {
+    let (mut all, mut line) = (Vec::new(), Some("GET keys".to_owned()));
+    while let Some(next) = line {
+        let page = send(rig, &rig.operator, &next, NONE).await.json();
+        all.extend_from_slice(page["items"].as_array().expect("it is a page"));
+        line = page["next"].as_str().map(|it| format!("GET keys?cursor={it}"));
+    }
+    all
 }
 
 /// `ok`, or the code of the problem.
@@ -120,10 +146,6 @@ async fn every_route_for_operators_declares_its_scope_and_records_its_changes() 
             }
             let body = if line.starts_with('P') { json!({}) } else { NONE };
             let answer = send(&rig, &keys[&held].secret, &line, body).await;
-            if is_allowed && is_in("CreateApiKey CreateStoreKey") {
-                assert_eq!(answer.code(), "key_outlives_creator", "{line}");
-                continue;
-            }
             if answer.status == 401 || (answer.status == 403) == is_allowed {
                 faults.push(format!("{line} with {held:?}: {answer:?}"));
             }
@@ -161,13 +183,6 @@ async fn a_key_is_not_the_operator_outside_its_scopes() {
     let bulk = ask("POST /v2/operator/accounts/ann/reset-code")
         .header("Content-Type: application/x-ndjson");
     assert_eq!(outcome(&rig.send(bulk.token(&key.secret).bytes("{}\n")).await), "scope_missing");
-
-    // The scopes of a plain API key are words of an application.
-    let plain = json!({ "name": "erp", "scopes": ["all", "metrics"] });
-    let plain = Key::of(&send(&rig, &rig.operator, "POST api-keys", plain).await);
-    assert_eq!(outcome(&send(&rig, &plain.secret, "GET /metrics", NONE).await), "not_found");
-    let listed = send(&rig, &key.secret, "GET keys", NONE).await.json();
-    assert_eq!(listed["items"][1]["scopes"], json!(["api:all", "api:metrics"]), "{listed}");
 
     let mut socket = Socket::connected(&rig, &key.secret).await;
     assert!(socket.rpc(2, "ListLimits", json!({})).await["rpc"].is_object());
@@ -302,9 +317,8 @@ async fn a_key_opens_a_bucket_a_drive_or_queues() {
 
 #[tokio::test]
 async fn a_key_publishes_and_captures() {
-    let config = quick().with("telemetry", "ingest_token", "the token of the collectors");
-    let rig = Rig::start(&config.with_table("namespaces", "name = 'room'")).await;
-    let settings = json!({ "owner": rig.register("lake").await.id, "bucket": "lake", "capture_keys": ["phc_shop"] });
+    let rig = Rig::start(&quick().with_table("namespaces", "name = 'room'")).await;
+    let settings = json!({ "owner": rig.register("lake").await.id, "bucket": "lake" });
     assert_eq!(outcome(&send(&rig, &rig.operator, "PUT warehouse", settings).await), "ok");
     for (scope, expected) in
         [("realtime", ["ok", "capture_key_invalid"]), ("capture", ["scope_missing", "ok"])]
@@ -316,11 +330,29 @@ async fn a_key_publishes_and_captures() {
             ask("POST /batch/").json(json!({ "api_key": secret, "batch": [] }).to_string());
         assert_eq!([outcome(&published), outcome(&rig.send(capture).await)], expected);
     }
-    let listed = send(&rig, &rig.operator, "GET keys", NONE).await.json();
-    assert!(!listed.to_string().contains("phc_shop"));
-    for (at, kind) in [(2, "setting"), (3, "capture_key")] {
-        assert_eq!(listed["items"][at]["kind"], kind, "{listed}");
-        let revoke = format!("DELETE keys/{}", listed["items"][at]["id"].as_str().unwrap());
-        assert_eq!(outcome(&send(&rig, &rig.operator, &revoke, NONE).await), "key_not_revocable");
-    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_for_clients_have_no_limit_and_leave_room_for_operators() {
+    let rig = rig().await;
+    let creator = Key::new(&rig, &["all"]).await;
+    let create = || async {
+        let body = json!({ "name": "shop", "scopes": ["api", "stores:a"] });
+        Key::of(&send(&rig, &creator.secret, "POST keys", body).await)
+    };
+    stream::iter(0..SCOPED_KEYS_MAX).for_each_concurrent(16, |_| create().map(drop)).await;
+    let (revoked, last) = (create().await, create().await);
+    let operator = Key::new(&rig, &["metrics"]).await;
+    let ids = listed(&rig).await.into_iter().map(|it| it["id"].as_str().unwrap().to_owned());
+    let ids: Vec<_> = ids.collect();
+    assert!(ids.len() == SCOPED_KEYS_MAX + 4 && ids.is_sorted_by(|a, b| a < b), "{}", ids.len());
+
+    let whoami = async |key: &Key| outcome(&send(&rig, &key.secret, "GET whoami", NONE).await);
+    assert_eq!([whoami(&revoked).await, whoami(&operator).await], ["ok", "ok"]);
+    revoked.revoke(&rig).await;
+    until("it is refused", async || whoami(&revoked).await == "token_invalid").await;
+    assert_eq!(whoami(&last).await, "ok");
+    creator.revoke(&rig).await;
+    until("it ends with its creator", async || whoami(&last).await == "token_invalid").await;
+    until("only one key is left", async || listed(&rig).await.len() == 1).await;
 }

@@ -7,6 +7,7 @@ mod files;
 pub(crate) mod keys;
 mod locked;
 pub(crate) mod login;
+mod old_keys;
 mod originals;
 mod origins;
 mod own_users;

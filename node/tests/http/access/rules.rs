@@ -55,9 +55,7 @@ const RULES: &[(Rule, &[&str])] = &[
     // A request with `share` passes the rule of the drive, as the module `drive` tests.
     (Rule::Own, &["/files/download", "/files/list_revisions", "/v2/drive/*"]),
     (Rule::Staff, &["/metrics", "/v2/moderation/*", "/v2/operator/*"]),
-    // These also answer to the ingest token.
     (Rule::Staff, &["/v1/logs", "/v1/metrics", "/v1/traces"]),
-    // Keys, leases and watches also answer to an access key of the store, as the module `stores` tests.
     (Rule::Staff, &["/v2/stores*"]),
     (Rule::File, &["/media/*", "/v2/users/{user}/files/*", "/v2/videos/*"]),
     (Rule::Readers, &["/v2/conversations/*", "/v2/polls/*", "/v2/users/{user}/posts/*"]),

@@ -1,4 +1,4 @@
-//! Operators manage stores; an access key opens one of them, and nothing once it is deleted.
+//! Operators manage stores; a key opens those of its scopes, and nothing once it is revoked.
 //!
 //! Covers: `keys`, `redis`, `stores`.
 
@@ -35,10 +35,10 @@ async fn operators_create_list_change_and_delete_stores() {
 }
 
 #[tokio::test]
-async fn an_access_key_opens_its_store_alone() {
+async fn a_key_opens_its_store_alone() {
     let site = Site::start().await;
     let (one, other) = (site.create("a", json!({})).await, site.create("b", json!({})).await);
-    let forged = other.replace("_b_", "_a_");
+    let forged = format!("{one}0");
     let cases = [
         ("GET k", "-NOAUTH"),
         ("HELLO 3", "-NOAUTH"),
@@ -52,9 +52,9 @@ async fn an_access_key_opens_its_store_alone() {
         ("GET k", "-NOAUTH"),
     ];
     site.stranger().await.check(&cases).await;
-    for secret in [&other, &forged] {
+    for (secret, status) in [(&other, 403), (&forged, 401)] {
         let asked = ask("GET /v2/stores/a/keys/k").header(format!("X-Api-Key: {secret}"));
-        assert_eq!(site.rig.send(asked).await.status, 401);
+        assert_eq!(site.rig.send(asked).await.status, status);
     }
 
     for (store, secret) in [("a", &one), ("b", &other)] {
@@ -76,7 +76,7 @@ async fn an_access_key_opens_its_store_alone() {
     ];
     site.client(&reader).await.check(&cases).await;
     let delete = ask("DELETE /v2/stores/a/keys/k").header(format!("X-Api-Key: {reader}"));
-    assert_eq!(site.rig.send(delete).await.code(), "store_read_only");
+    assert_eq!(site.rig.send(delete).await.code(), "scope_missing");
 }
 
 #[tokio::test]
@@ -88,7 +88,7 @@ async fn connections_end_with_their_key_and_with_their_store() {
     blocked.send("BLPOP q 0\r\n").await;
     staying.await_blocked(1).await;
 
-    site.operate(&format!("DELETE /v2/stores/a/access-keys/{id}"), &Value::Null).await;
+    site.operate(&format!("DELETE /v2/operator/keys/{id}"), &Value::Null).await;
     assert_eq!([subscriber.read().await, blocked.read().await], [CLOSED; 2]);
     site.stranger().await.check(&[(&format!("AUTH {secret}"), "-WRONGPASS")]).await;
     staying.check(&[("PUBLISH c m", "0"), ("RPUSH q job", "1"), ("LLEN q", "1")]).await;
@@ -99,7 +99,7 @@ async fn connections_end_with_their_key_and_with_their_store() {
 }
 
 #[tokio::test]
-async fn a_key_of_the_keyring_opens_its_stores_until_it_is_revoked() {
+async fn a_key_opens_its_stores_until_it_is_revoked() {
     let (site, mut own) = Site::with(json!({})).await;
     let (rig, _, _) =
         (&site.rig, site.create("b", json!({})).await, site.create("c", json!({})).await);
@@ -135,15 +135,4 @@ async fn a_key_of_the_keyring_opens_its_stores_until_it_is_revoked() {
         key.revoke(rig).await;
     });
     assert_eq!([outcome(&watched), client.read().await], ["token_invalid", CLOSED]);
-
-    // The store's own keys are in the same list.
-    let listed =
-        site.operate("GET /v2/operator/keys", &Value::Null).await.json()["items"][1].take();
-    assert_eq!((&listed["kind"], &listed["scopes"]), (&json!("store_key"), &json!(["stores:a"])));
-    site.operate(
-        &format!("DELETE /v2/operator/keys/{}", listed["id"].as_str().unwrap()),
-        &Value::Null,
-    )
-    .await;
-    assert_eq!(own.read().await, CLOSED);
 }

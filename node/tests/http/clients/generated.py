@@ -14,18 +14,18 @@ from roost.types import File
 
 # These must succeed, in this order: they make what the reads return.
 FIRST = """RegisterAccount LogIn CreatePost UpdatePost PinPost ReactToPost CreateConversation SendMessage AddChatReaction PinMessage
-    CreateList CreateLink OpenPoll VoteInPoll CreateDriveFolder UploadDriveFile CreateDriveLink UploadFile CreateStore CreateStoreKey PutKey
-    SetFlag SetAlertRule MakeIds SetSystemSchedule EnqueueJob CreateKey CreateApiKey SetLimit OrderPurge""".split()
+    CreateList CreateLink OpenPoll VoteInPoll CreateDriveFolder UploadDriveFile CreateDriveLink UploadFile CreateStore PutKey
+    SetFlag SetAlertRule MakeIds SetSystemSchedule EnqueueJob CreateKey SetLimit OrderPurge""".split()
 # These would end the session, need a mail, reach other hosts, or belong to other protocols. Nor are the operator's other writes sent.
 UNSENT = "DeleteAccount PutPassword RedeemResetLink FetchPreview AddNotificationTarget CaptureSegmentBatch".split()
 # Optional parameters without which a call does nothing.
-WANTED = "(DriveFile path|DownloadFile path|UploadFile name|ListPosts author| X-Api-Key| q)$"
+WANTED = "(DriveFile path|DownloadFile path|UploadFile name|ListPosts author| q)$"
 
 document = json.load(open("openapi.json"))
 operations = {it["operationId"]: (method, path, it) for path, methods in document["paths"].items() for method, it in methods.items()}
 modules = {it.stem.replace("_", ""): ".".join(it.with_suffix("").parts) for it in pathlib.Path("roost/api").glob("*/*.py")}
 known = {"path": "/Photos/cat.jpg", "node": "n1", "shard": "0", "name": "example", "key": "example", "q": "hello", "url": url}
-known |= {"start": "2100-01-01T09:00:00", "X-Api-Key": "none"}
+known |= {"start": "2100-01-01T09:00:00"}
 
 
 def classes(hint):
@@ -57,7 +57,7 @@ def prepare(name):
         arguments["body"] = next(it for it in classes(hints["body"]) if hasattr(it, "from_dict")).from_dict(example)
     elif content:
         arguments["body"] = File(io.BytesIO(b"Hello"))
-    token = operator if {"operator": []} in operation["security"] else known.get("session")
+    token = operator if {"operator": []} in operation["security"] or path.startswith("/v2/stores") else known.get("session")
     return function, arguments, {"path": path, "params": params, "headers": {"Authorization": f"Bearer {token}"} if token else {}}
 
 
@@ -79,8 +79,6 @@ for name in FIRST:
         made = json.loads(response.content)
         known = {field: it for field, it in made.items() if type(it) in (str, int) and field != "token"} | known
         known = {"session": made.get("token"), "ids": made.get("user"), "author": made.get("user")} | known
-        if name == "CreateStoreKey":
-            known["X-Api-Key"] = made["secret"]
         if name == "MakeIds":
             known["id"] = made["ids"][0]
 

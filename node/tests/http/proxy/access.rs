@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::programs::{Script, manage};
+use super::programs::Script;
 use super::servers::{Server, set, visit};
 use crate::access::keys::Key;
 
@@ -36,10 +36,9 @@ async fn an_api_key_passes_with_its_scopes_until_it_is_deleted() {
     let preflight = json!({ "host": "shop.example", "methods": ["OPTIONS"] });
     set(&rig, json!({ "routes": [route, preflight], "servers": [{ "url": server.url }] })).await;
     assert_eq!(visit(&rig, "OPTIONS /", "").await.status, 200);
-    let create =
-        |scopes| manage(&rig, "POST", "api-keys", json!({ "name": "erp", "scopes": scopes }));
-    let (reader, writer) = (create(json!(["read", "b"])).await, create(json!(["write"])).await);
-    let (secret, ann) = (reader.field("secret"), rig.register("ann").await);
+    let (reader, writer) =
+        (Key::plain(&rig, &["read", "b"]).await, Key::plain(&rig, &["write"]).await);
+    let (secret, ann) = (&reader.secret, rig.register("ann").await);
     let scoped =
         async |scopes: &[&str]| format!("X-Api-Key: {}", Key::new(&rig, scopes).await.secret);
     let holder = json!({ "roost-api-key": "erp", "roost-scopes": "read b" });
@@ -47,7 +46,7 @@ async fn an_api_key_passes_with_its_scopes_until_it_is_deleted() {
         (format!("X-Api-Key: {secret}"), holder.clone()),
         (format!("Authorization: Bearer {secret}"), holder),
         (format!("Authorization: Bearer {}", ann.token), json!({ "roost-user": ann.id })),
-        (format!("X-Api-Key: {}", writer.field("secret")), json!("scope_missing")),
+        (format!("X-Api-Key: {}", writer.secret), json!("scope_missing")),
         (format!("X-Api-Key: {secret}0"), json!("api_key_invalid")),
         (
             scoped(&["api:read", "metrics"]).await,
@@ -59,10 +58,7 @@ async fn an_api_key_passes_with_its_scopes_until_it_is_deleted() {
         assert_eq!(seen(&rig, &credentials).await, expected, "{credentials}");
     }
 
-    let page = manage(&rig, "GET", "api-keys?limit=1", Value::Null).await;
-    assert!(!page.text().contains(&secret) && page.json()["next"] == writer.json()["key"]["id"]);
-    let id = reader.json()["key"]["id"].as_str().unwrap().to_owned();
-    manage(&rig, "DELETE", &format!("api-keys/{id}"), Value::Null).await;
+    reader.revoke(&rig).await;
     after_at_most(REVOCATION_MAX, "the deleted key is refused", async || {
         matching(seen(&rig, &format!("X-Api-Key: {secret}")).await, |it| it == "api_key_invalid")
     })
@@ -130,9 +126,9 @@ async fn sockets_and_streams_end_with_their_credentials() {
     let upgrade = "Connection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
                    Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
     let (key, ann) = (Key::new(&rig, &["api"]).await, rig.register("ann").await.token);
-    let plain = manage(&rig, "POST", "api-keys", json!({ "name": "erp" })).await;
+    let plain = Key::plain(&rig, &[]).await;
     let mut open = Vec::new();
-    for token in [&key.secret, &plain.field("secret"), &ann] {
+    for token in [&key.secret, &plain.secret, &ann] {
         for (path, headers, expected) in
             [("socket", upgrade, "HTTP/1.1 101"), ("stream", "", "HTTP/1.1 200")]
         {
@@ -148,8 +144,7 @@ async fn sockets_and_streams_end_with_their_credentials() {
         }
     }
     key.revoke(&rig).await;
-    let id = plain.json()["key"]["id"].as_str().unwrap().to_owned();
-    manage(&rig, "DELETE", &format!("api-keys/{id}"), Value::Null).await;
+    plain.revoke(&rig).await;
     assert_eq!(rig.send(ask("DELETE /v2/me/session").token(&ann)).await.status, 204);
     for (mut stream, request) in open {
         assert!(timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await.is_ok(), "{request}");

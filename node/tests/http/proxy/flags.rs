@@ -20,7 +20,7 @@ async fn the_sdk_gets_values_reasons_and_errors() {
     let variants = json!([{ "name": "a", "value": { "size": 1.5, "name": "새" } }]);
     manage(&rig, "PUT", "flags/ui.layout", json!({ "default_variant": "a", "variants": variants }))
         .await;
-    let key = manage(&rig, "POST", "api-keys", json!({ "name": "web", "scopes": ["flags"] })).await;
+    let key = manage(&rig, "POST", "keys", json!({ "name": "web", "scopes": ["api:flags"] })).await;
     let (keyed, none) = (json!([["X-API-Key", key.field("secret")]]), json!([]));
     for (headers, kind, key, plan, expected) in [
         (&none, "Boolean", "dark", "pro", json!([true, "TARGETING_MATCH"])),

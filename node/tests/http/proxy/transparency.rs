@@ -58,7 +58,7 @@ async fn requests_and_responses_are_those_of_caddy() {
 
     let (rig, other) =
         (Rig::start(&quick().with("gateway", "waf_rules", rules)).await, Server::start("b"));
-    let key = manage(&rig, "POST", "api-keys", json!({ "name": "erp", "scopes": ["read"] })).await;
+    let key = manage(&rig, "POST", "keys", json!({ "name": "erp", "scopes": ["api:read"] })).await;
     let with = |field: &str, value: Value| json!({ "routes": [{ "host": "shop.example", field: value }], "servers": [{ "url": url }] });
     let canary = json!({ "version": "b", "canary": { "version": "a", "percent": 100 } });
     for (upstream, key) in [

@@ -4,7 +4,7 @@ use std::io::Write;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use rig::{Rig, ask, quick, rig};
+use rig::{ask, rig};
 use serde_json::{Value, json};
 
 use super::operator::{each, export, get, line, span};
@@ -74,16 +74,19 @@ async fn odd_records_are_cut_or_counted_as_rejected() {
 }
 
 #[tokio::test]
-async fn the_ingest_token_only_sends_and_accounts_do_nothing() {
-    let token = "sixteen-characters";
-    let rig = Rig::start(&quick().with("telemetry", "ingest_token", token)).await;
-    let ann = rig.register("ann").await;
-    for (token, may_send) in [(token, true), ("sixteen-characterz", false), (&ann.token, false)] {
+async fn an_ingest_key_only_sends_and_accounts_do_nothing() {
+    let rig = rig().await;
+    let key = r#"{"name": "collector", "scopes": ["ingest"]}"#;
+    let key = rig.send(ask("POST /v2/operator/keys").token(&rig.operator).json(key)).await;
+    let (key, ann) = (key.field("secret"), rig.register("ann").await);
+    for (token, may_send) in [(&*key, true), ("sixteen-characters", false), (&ann.token, false)] {
         let sent = rig.send(ask("POST /v1/traces").token(token).json("{}")).await;
         assert_eq!(sent.status, if may_send { 200 } else { 401 }, "{sent:?}");
         for path in ["logs", "traces", "traces/1", "service-map", "jaeger/api/services"] {
             let read = rig.send(ask(&format!("GET /v2/operator/{path}")).token(token)).await;
-            assert!(["token_invalid", "not_found"].contains(&&*read.code()), "{read:?}");
+            let codes =
+                if may_send { &["scope_missing"][..] } else { &["token_invalid", "not_found"] };
+            assert!(codes.contains(&&*read.code()), "{read:?}");
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::process::Stdio;
 
-use rig::{Rig, quick};
+use rig::{Rig, ask, quick};
 use serde_json::{Value, json};
 use testkit::{PYTHON_ENV, TIMEOUT, matching, tool, until};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -15,18 +15,18 @@ use super::operator::{each, export, get, line};
 
 const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/telemetry/clients");
 
-const INGEST_TOKEN: &str = "only-for-sending-otlp";
-
 /// Runs a program that prints the id of its trace, and checks what roost has of that.
 async fn check(program: &str, script: &str, argument: &str) {
-    let rig = Rig::start(&quick().with("telemetry", "ingest_token", INGEST_TOKEN)).await;
+    let rig = Rig::start(&quick()).await;
+    let key = r#"{"name": "collector", "scopes": ["ingest"]}"#;
+    let key = rig.send(ask("POST /v2/operator/keys").token(&rig.operator).json(key)).await;
     let mut command = Command::new(program);
     command.envs(PYTHON_ENV);
     command.arg(format!("{CLIENTS}/{script}")).args([
         argument,
         &rig.url(),
         &rig.operator,
-        INGEST_TOKEN,
+        &key.field("secret"),
     ]);
     let output = timeout(TIMEOUT, command.kill_on_drop(true).output())
         .await

@@ -8,7 +8,7 @@ use rig::{ask, quick};
 use serde_json::{Value, json};
 use testkit::{by_day_or_night, curl_signed};
 
-use super::lake::{KEY, Lake, event};
+use super::lake::{Lake, event};
 
 #[tokio::test]
 async fn each_event_is_in_the_files_of_its_day_once() {
@@ -71,7 +71,7 @@ async fn bad_requests_are_refused_and_store_nothing() {
     let with = |name: &str, value: Value| {
         let mut bad = event("bad", "a", "a", &lake.ago(0));
         bad[name] = value;
-        json!({ "api_key": KEY, "batch": [bad] }).to_string().into_bytes()
+        json!({ "api_key": lake.key, "batch": [bad] }).to_string().into_bytes()
     };
     let mut bomb = GzEncoder::new(Vec::new(), Compression::fast());
     bomb.write_all(&vec![b' '; 64 << 20]).unwrap();
@@ -87,7 +87,7 @@ async fn bad_requests_are_refused_and_store_nothing() {
         (bomb[..100].to_vec(), 400, "malformed_json"),
         (bomb, 413, "body_too_large"),
         (
-            json!({ "api_key": KEY, "batch": vec![0; 10_001] }).to_string().into(),
+            json!({ "api_key": lake.key, "batch": vec![0; 10_001] }).to_string().into(),
             413,
             "body_too_large",
         ),
@@ -116,7 +116,7 @@ async fn a_bad_event_is_dropped_alone_and_visibly() {
     for path in ["/e/", "/i/v1/analytics/events"] {
         let batch =
             json!([event(path, "a", "a", &lake.ago(0)), event("bad", "", "a", &lake.ago(0)), 7]);
-        let body = json!({ "token": KEY, "batch": batch }).to_string();
+        let body = json!({ "token": lake.key, "batch": batch }).to_string();
         let expected = json!({
             "bad": { "result": "drop", "details": "Event 1 is refused: it has no name." },
             "#2": { "result": "drop", "details": "Event 2 is refused: it is no object." },
@@ -146,7 +146,7 @@ async fn events_get_the_clock_correction_and_the_context_of_their_batch() {
         ),
         ("/v1/b", json!({ "sentAt": sent, "context": { "a": 1, "b": 1 }, "batch": [track] })),
     ] {
-        body["api_key"] = KEY.into();
+        body["api_key"] = lake.key.as_str().into();
         assert_eq!(
             lake.rig.send(ask(&format!("POST {path}")).json(body.to_string())).await.status,
             200
@@ -163,11 +163,11 @@ async fn events_get_the_clock_correction_and_the_context_of_their_batch() {
 #[tokio::test]
 async fn odd_values_and_times_are_read_as_their_senders_mean_them() {
     let Some(lake) = Lake::start(&[]).await else { return };
-    let day = &lake.ago(2)[..10];
+    let (day, key) = (&lake.ago(2)[..10], &lake.key);
     let properties = r#"{"cut": "hi\ud83d", "sum": NaN, "$process_person_profile": false}"#;
     for time in ["", "T00:00:01", "T05:30:02+0530"] {
         let body = format!(
-            r#"{{"api_key": "{KEY}", "event": "odd", "distinct_id": "a", "timestamp": "{day}{time}", "properties": {properties}}}"#
+            r#"{{"api_key": "{key}", "event": "odd", "distinct_id": "a", "timestamp": "{day}{time}", "properties": {properties}}}"#
         );
         assert_eq!(lake.rig.send(ask("POST /capture/").json(body)).await.status, 200, "{time}");
     }
@@ -197,7 +197,7 @@ async fn a_node_without_duckdb_stores_events_and_says_what_to_install() {
     let cases = [
         (json!({ "bucket": "other" }), "warehouse_elsewhere"),
         (json!({ "kept_days": 0 }), "warehouse_invalid"),
-        (json!({ "capture_keys": [""] }), "warehouse_invalid"),
+        (json!({ "capture_keys": ["phc_shop"] }), "unknown_field"),
     ];
     for (fields, code) in cases {
         assert_eq!(lake.set(fields).await.code(), code);

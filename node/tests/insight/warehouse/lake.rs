@@ -7,14 +7,14 @@ use rig::{Answer, Rig, User, ask, quick};
 use serde_json::{Value, json};
 use testkit::{PYTHON_ENV, TIMEOUT, matching, tool, until_within};
 
-pub(super) const KEY: &str = "phc_test";
-
 /// Loads within which the effects of a request reach the files.
 const LOADS_MAX: usize = 30;
 
 pub(super) struct Lake {
     pub(super) rig: Rig,
     pub(super) owner: User,
+    /// The secret of a key with the scope `capture`.
+    pub(super) key: String,
 }
 
 impl Lake {
@@ -33,7 +33,9 @@ impl Lake {
 
     pub(super) async fn of(config: &config::Config) -> Self {
         let rig = Rig::start(config).await;
-        let lake = Self { owner: rig.register("lake").await, rig };
+        let mut lake = Self { owner: rig.register("lake").await, rig, key: String::new() };
+        let key = json!({ "name": "pages", "scopes": ["capture"] });
+        lake.key = lake.operate("POST keys", key).await.field("secret");
         assert_eq!(lake.set(json!({})).await.status, 204);
         testkit::until("events are accepted", async || lake.capture(&[]).await.status == 200).await;
         lake
@@ -41,7 +43,7 @@ impl Lake {
 
     /// Sets the warehouse, with these fields in the place of the usual ones.
     pub(super) async fn set(&self, fields: Value) -> Answer {
-        let mut settings = json!({ "owner": self.owner.id, "bucket": "lake", "capture_keys": [KEY], "load_seconds": 1 });
+        let mut settings = json!({ "owner": self.owner.id, "bucket": "lake", "load_seconds": 1 });
         for (name, value) in fields.as_object().expect("it is an object") {
             settings[name] = value.clone();
         }
@@ -55,7 +57,10 @@ impl Lake {
 
     pub(super) async fn capture(&self, events: &[Value]) -> Answer {
         self.rig
-            .send(ask("POST /batch/").json(json!({ "api_key": KEY, "batch": events }).to_string()))
+            .send(
+                ask("POST /batch/")
+                    .json(json!({ "api_key": self.key, "batch": events }).to_string()),
+            )
             .await
     }
 
@@ -130,7 +135,9 @@ impl Lake {
         let mut command = Command::new(program);
         command.envs(PYTHON_ENV);
         command.arg(format!("{}/warehouse/{script}", env!("CARGO_MANIFEST_DIR")));
-        command.args([&self.rig.url(), KEY, &self.owner.token, &self.rig.operator]).args(more);
+        command
+            .args([&self.rig.url(), &self.key, &self.owner.token, &self.rig.operator])
+            .args(more);
         command.envs([("AWS_EC2_METADATA_DISABLED", "true"), ("NO_PROXY", "*"), ("no_proxy", "*")]);
         let output = tokio::task::spawn_blocking(move || command.output())
             .await

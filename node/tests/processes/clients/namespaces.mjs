@@ -1,12 +1,12 @@
 // Uses channels in a namespace with centrifuge, unchanged, through three nodes. Says "done" if all is as expected.
 //
-// node namespaces.mjs MODULES SECRET URL URL URL TRANSPORT-ENCODING...
+// node namespaces.mjs MODULES SECRET KEY URL URL URL TRANSPORT-ENCODING...
 
 import { deepStrictEqual as equal, ok, rejects } from 'node:assert';
 import { createHmac } from 'node:crypto';
 import { on } from 'node:events';
 
-const [modules, secret, first, second, third, ...ways] = process.argv.slice(2);
+const [modules, secret, key, first, second, third, ...ways] = process.argv.slice(2);
 const websocket = globalThis.WebSocket ?? (await import(`${modules}/ws/wrapper.mjs`)).default;
 
 function sign(claims) {
@@ -15,7 +15,7 @@ function sign(claims) {
 }
 
 async function api(method, fields) {
-  const request = { method: 'POST', headers: { 'x-api-key': secret }, body: JSON.stringify(fields) };
+  const request = { method: 'POST', headers: { 'x-api-key': key }, body: JSON.stringify(fields) };
   const answer = await (await fetch(`${third}/api/${method}`, request)).json();
   ok(answer.result, JSON.stringify(answer));
 }

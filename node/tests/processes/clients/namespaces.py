@@ -1,7 +1,7 @@
 """Uses channels in a namespace with cent, centrifuge-python and PyJWT, unchanged, through three nodes. The second node
 is killed in the end. Says "done" if all is as expected.
 
-python namespaces.py SECRET URL URL URL
+python namespaces.py SECRET KEY URL URL URL
 """
 
 import asyncio
@@ -13,7 +13,7 @@ import cent
 import jwt
 from centrifuge import Client, ClientEventHandler, DeltaType, SubscriptionEventHandler
 
-SECRET, FIRST, SECOND, THIRD = sys.argv[1:]
+SECRET, KEY, FIRST, SECOND, THIRD = sys.argv[1:]
 
 
 def say(what):
@@ -122,7 +122,7 @@ async def lose_a_node(api):
 
 
 async def main():
-    async with cent.AsyncClient(f"{THIRD}/api", SECRET, timeout=60) as api:
+    async with cent.AsyncClient(f"{THIRD}/api", KEY, timeout=60) as api:
         await back_end(api)
         for is_protobuf in False, True:
             say({"protobuf": is_protobuf})

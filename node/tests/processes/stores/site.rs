@@ -54,8 +54,8 @@ impl Site {
     pub(crate) fn create_with(&self, name: &'static str, mut store: Value) -> Store {
         store["store"] = name.into();
         self.operate(Method::POST, "/v2/stores", &store);
-        let path = format!("/v2/stores/{name}/access-keys");
-        let key = self.operate(Method::POST, &path, &json!({ "label": "tests" }));
+        let key = json!({ "name": "tests", "scopes": [format!("stores:{name}")] });
+        let key = self.operate(Method::POST, "/v2/operator/keys", &key);
         Store { name, secret: key["secret"].as_str().expect("it has a secret").to_owned() }
     }
 

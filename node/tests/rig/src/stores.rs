@@ -54,7 +54,7 @@ impl Site {
         self.rig.send(if body.is_null() { asked } else { asked.json(body.to_string()) }).await
     }
 
-    /// Creates a store, and yields the secret of an access key.
+    /// Creates a store, and yields the secret of a key for it.
     pub async fn create(&self, name: &str, mut fields: Value) -> String {
         fields["store"] = name.into();
         let created = self.operate("POST /v2/stores", &fields).await;
@@ -62,11 +62,12 @@ impl Site {
         self.key(name, false).await.1
     }
 
-    /// The id and the secret of a new access key.
+    /// The id and the secret of a new key for a store.
     pub async fn key(&self, store: &str, is_read_only: bool) -> (String, String) {
-        let line = format!("POST /v2/stores/{store}/access-keys");
-        let key = self.operate(&line, &json!({ "is_read_only": is_read_only })).await;
-        (key.field("id"), key.field("secret"))
+        let scope = format!("stores:{store}{}", if is_read_only { ":read" } else { "" });
+        let key = json!({ "name": "tests", "scopes": [scope] });
+        let key = self.operate("POST /v2/operator/keys", &key).await;
+        (key.json()["key"]["id"].as_str().expect("it is created").to_owned(), key.field("secret"))
     }
 
     /// Connects without authentication.
@@ -74,7 +75,7 @@ impl Site {
         Client::new(TcpStream::connect(&self.address).await.expect("it listens"))
     }
 
-    /// Connects with an access key.
+    /// Connects with a key.
     pub async fn client(&self, secret: &str) -> Client {
         let mut client = self.stranger().await;
         client.check(&[(&format!("AUTH {secret}"), "OK")]).await;

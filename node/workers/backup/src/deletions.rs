@@ -19,7 +19,10 @@ use crate::moment::{Moment, Progress};
 use crate::problems::{DAMAGED, TARGET_FAILED, retry, unavailable};
 
 /// The tables of the keyring that have a row for each key, by its id.
-const KEY_TABLES: [u8; 2] = [1, 3];
+const KEY_TABLES: [u8; 3] = [1, 3, 7];
+
+/// The table of the keyring with the ids of revoked keys that a store or the warehouse may have held at an earlier moment.
+const REVOKED_TABLE: u8 = 8;
 
 /// The kind and the table of users' access keys. The crate that has them is not part of every application.
 const ACCESS_KEYS: (u16, u8) = (tag_of("objects.storage"), 11);
@@ -31,6 +34,8 @@ const DELETIONS_AT_ONCE: usize = 16;
 enum Deletable {
     Account(UserId),
     Key(Id),
+    /// The record that a key is revoked.
+    Revocation(Id),
     /// Its owner and its number.
     AccessKey(UserId, u32),
 }
@@ -59,7 +64,14 @@ impl LaterDeletions {
             match existing_at(archive, end, report).await {
                 Ok(later) => {
                     let mut deleted = existing(moment, report).await?;
+                    let revoked: Vec<_> = later
+                        .keys()
+                        .filter(|it| !deleted.contains_key(it))
+                        .copied()
+                        .filter_map(revoked_key)
+                        .collect();
                     deleted.retain(|it, _| !later.contains_key(it));
+                    deleted.extend(revoked.into_iter().map(|it| (it, String::new())));
                     return Ok(Self { deleted, are_repeated });
                 }
                 Err(problem) if problem.class == TARGET_FAILED => return Err(problem),
@@ -89,7 +101,7 @@ impl LaterDeletions {
         for (deleted, handle) in &self.deleted {
             match deleted {
                 Deletable::Account(account) => tracing::warn!(%account, handle, "{fate}"),
-                Deletable::Key(key) => tracing::warn!(%key, "{fate}"),
+                Deletable::Key(key) | Deletable::Revocation(key) => tracing::warn!(%key, "{fate}"),
                 Deletable::AccessKey(account, access_key) => {
                     tracing::warn!(%account, access_key, "{fate}");
                 }
@@ -108,7 +120,7 @@ impl LaterDeletions {
             let sent = match deleted {
                 Deletable::Account(user) => call(client, &user, &ForceClose {}).await,
                 Deletable::Key(id) => call(client, &KeyringId::ONLY, &DeleteApiKey { id }).await,
-                Deletable::AccessKey(..) => return Ok(()),
+                Deletable::AccessKey(..) | Deletable::Revocation(_) => return Ok(()),
             };
             sent.map(drop).map_err(unavailable)
         };
@@ -161,9 +173,17 @@ fn state_of(write: &Write) -> Option<(Deletable, Option<String>)> {
         return Some((Deletable::Account(UserId::from_bytes(entity)?), handle));
     }
     let (table, id) = rest.split_first()?;
-    let is_key = kind == Keyrings::TAG && part == Part::Row as u8 && KEY_TABLES.contains(table);
-    let key = if is_key { Deletable::Key(Id::from_bytes(id)?) } else { access_key_of(write)? };
+    let is_keyring = kind == Keyrings::TAG && part == Part::Row as u8;
+    let key = match *table {
+        REVOKED_TABLE if is_keyring => Deletable::Revocation(Id::from_bytes(id)?),
+        _ if is_keyring && KEY_TABLES.contains(table) => Deletable::Key(Id::from_bytes(id)?),
+        _ => access_key_of(write)?,
+    };
     Some((key, write.value.as_ref().map(|_| String::new())))
+}
+
+fn revoked_key(existing: Deletable) -> Option<Deletable> {
+    if let Deletable::Revocation(id) = existing { Some(Deletable::Key(id)) } else { None }
 }
 
 fn access_key_of(write: &Write) -> Option<Deletable> {

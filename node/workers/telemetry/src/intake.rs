@@ -42,8 +42,7 @@ const BATCHES_MAX: usize = 32;
 /// Most batches that are decoded at once: each keeps a core busy.
 const DECODING_MAX: usize = 2;
 
-const SCOPE: &str = "ingest";
-const INGEST: Permission = Permission::of(SCOPE).unaudited();
+const INGEST: Permission = Permission::of("ingest").unaudited();
 
 const PROTOBUF: &str = "application/x-protobuf";
 const JSON: &str = "application/json";
@@ -67,8 +66,6 @@ enum Content {
 
 struct Intake {
     recorder: Arc<Recorder>,
-    /// Of the header with the ingest token. Digests are compared in constant time.
-    digest: Option<blake3::Hash>,
     batches: Semaphore,
     decoding: Arc<Semaphore>,
 }
@@ -81,10 +78,9 @@ struct Payload {
     bytes: Bytes,
 }
 
-pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>, token: &str) {
-    let digest = (!token.is_empty()).then(|| blake3::hash(format!("Bearer {token}").as_bytes()));
+pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>) {
     let (batches, decoding) = (Semaphore::new(BATCHES_MAX), Arc::new(Semaphore::new(DECODING_MAX)));
-    let intake = Arc::new(Intake { recorder, digest, batches, decoding });
+    let intake = Arc::new(Intake { recorder, batches, decoding });
     let problems = [
         BODY_INCOMPLETE,
         BODY_TOO_LARGE,
@@ -100,9 +96,7 @@ pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>, token: &str) {
     ] {
         node.permit(INGEST, &[name]);
         node.adapter(Adapter { name, method: MethodFilter::POST, path }, &intake, http);
-        let text = format!(
-            "Takes {what} by OTLP.\n\nThe token may also be `ingest_token` of `[telemetry]`."
-        );
+        let text = format!("Takes {what} by OTLP.");
         Outline::new(name, "operator", &text)
             .secured("operator")
             .body(&[PROTOBUF, JSON])
@@ -112,9 +106,6 @@ pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>, token: &str) {
     }
     for (path, _) in GRPC_PATHS {
         node.permit_path(INGEST, "POST", path);
-    }
-    if digest.is_some() {
-        node.setting_key("ingest_token", SCOPE);
     }
     node.claim("ExportByGrpc", |head| grpc_signal(head).is_some(), &intake, grpc);
 }
@@ -223,18 +214,14 @@ impl Intake {
         unpack: impl FnOnce(Bytes) -> Result<Payload, Problem>,
     ) -> Result<Vec<u8>, Problem> {
         let headers = &request.head.headers;
-        if self.digest != Some(blake3::hash(text(headers, AUTHORIZATION.as_str()).as_bytes())) {
-            // Routes for operators hide behind 404, which the user of an SDK would take for a wrong URL.
-            let refused = |it: Problem| match it.class.status {
-                404 if headers.contains_key(AUTHORIZATION) => TOKEN_INVALID
-                    .because("Send the ingest token, or a key with the scope `ingest`."),
-                _ => it,
-            };
-            request
-                .enter(Access::Operator, Credentials::Headers(headers))
-                .await
-                .map_err(refused)?;
-        }
+        // Routes for operators hide behind 404, which the user of an SDK would take for a wrong URL.
+        let refused = |it: Problem| match it.class.status {
+            404 if headers.contains_key(AUTHORIZATION) => {
+                TOKEN_INVALID.because("Send a key with the scope `ingest`.")
+            }
+            _ => it,
+        };
+        request.enter(Access::Operator, Credentials::Headers(headers)).await.map_err(refused)?;
         let busy = || OVERLOADED.because("Too many batches are waiting. Try again later.");
         let _place = self.batches.try_acquire().map_err(|_none| busy())?;
         let payload = unpack(request.read_at_most(body, BATCH_BYTES_MAX).await?)?;

@@ -19,9 +19,6 @@ use crate::{intake, jaeger, routes};
 
 const SECTION: Section = Section::table("telemetry");
 
-/// Shortest ingest token, in bytes.
-const TOKEN_BYTES_MIN: usize = 16;
-
 /// Records, receives, searches and exports traces and logs.
 #[derive(Debug)]
 pub struct TelemetryPart {
@@ -38,6 +35,7 @@ struct Settings {
     slow_ms: u32,
     disk_mib: u32,
     retention_days: u32,
+    /// Refused unless it is empty, with the name of its replacement.
     ingest_token: String,
     export_url: String,
     export_headers: BTreeMap<String, String>,
@@ -74,8 +72,8 @@ impl Part for TelemetryPart {
         {
             return Err(SECTION.refuse(format_args!("{name}: expected {min} to {max}")));
         }
-        if (1..TOKEN_BYTES_MIN).contains(&it.ingest_token.len()) {
-            let why = format_args!("ingest_token: expected at least {TOKEN_BYTES_MIN} characters");
+        if !it.ingest_token.is_empty() {
+            let why = "ingest_token: remove it, and send a key from `roost keys create NAME --scope ingest`";
             return Err(SECTION.refuse(why));
         }
         let receiver = Receiver::new(&it.export_url, &it.export_headers);
@@ -109,10 +107,22 @@ impl Part for TelemetryPart {
                 move || export::run(Arc::clone(&recorder), signal, receiver.clone(), web.clone());
             client.supervisor().keep("telemetry.export", run);
         }
-        intake::add(node, Arc::clone(&telemetry.0), &it.ingest_token);
+        intake::add(node, Arc::clone(&telemetry.0));
         routes::add(node, &telemetry);
         jaeger::add(node, &telemetry);
         node.provide(telemetry);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_ingest_token_is_refused_with_its_replacement() {
+        let config = Config::default().with("telemetry", "ingest_token", "sixteen-characters");
+        let error = TelemetryPart::read(&config).unwrap_err().to_string();
+        assert!(error.contains("`roost keys create NAME --scope ingest`"), "{error}");
     }
 }

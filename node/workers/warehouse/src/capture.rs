@@ -6,26 +6,22 @@ use axum::body::Body;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
-use entity::digest::{hex, sha256};
 use entity::route::Access;
-use entity::{Operating, Permission, Problem, ProblemClass, Stop};
+use entity::{Permission, Problem, ProblemClass};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Credentials;
-use gateway::keys::{KeyKind, KeySource, ListedKey, NOT_REVOCABLE};
+use gateway::keys::CAPTURE_SCOPE;
 use gateway::outline::Outline;
 use gateway::part::Mount;
 use gateway::problem::respond;
 use serde_json::json;
-use warehouse::warehouse::api::{Day, ReadWarehouse, WarehouseId};
+use warehouse::warehouse::api::Day;
 
 use crate::event::Event;
 use crate::part::{FAILED, Running, failed, offload};
 use crate::payload::{BODY_BYTES_MAX, Format, PROBLEMS, Parsed, Payload};
 
 const KEY_INVALID: ProblemClass = ProblemClass { status: 401, code: "capture_key_invalid" };
-
-/// The scope of the keys that send events.
-const SCOPE: &str = "capture";
 
 /// Name, paths and format of each route. Clients put a slash at the end of some.
 const ROUTES: [(&str, &[&str], Format); 19] = [
@@ -50,29 +46,10 @@ const ROUTES: [(&str, &[&str], Format); 19] = [
     ("CaptureSegmentBrowserTrack", &["/v1/t"], Format::Segment("track")),
 ];
 
-/// The `capture_keys` in the settings of the warehouse.
-#[derive(Debug)]
-struct CaptureKeys;
-
-impl KeySource for CaptureKeys {
-    fn list(&self, cx: &mut Operating<'_>) -> Result<Vec<ListedKey>, Stop> {
-        let settings = cx.ask(&WarehouseId::ONLY, &ReadWarehouse {})??.settings;
-        let name = |key: String| format!("sha256-{}", hex(&sha256(key.as_bytes())[..4]));
-        let names = settings.into_iter().flat_map(|it| it.capture_keys).map(name);
-        Ok(names.map(|it| ListedKey::named(KeyKind::CaptureKey, &it, SCOPE)).collect())
-    }
-
-    fn revoke(&self, _: &ListedKey, _: &mut Operating<'_>) -> Result<(), Stop> {
-        let detail = "Remove it from `capture_keys` with `PUT /v2/operator/warehouse`.";
-        Err(Stop::Refused(NOT_REVOCABLE.because(detail)))
-    }
-}
-
 pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
-    node.key_source(CaptureKeys);
-    node.public_scope(SCOPE);
+    node.public_scope(CAPTURE_SCOPE);
     for (name, paths, format) in ROUTES {
-        node.permit(Permission::of(SCOPE).unaudited(), &[name]);
+        node.permit(Permission::of(CAPTURE_SCOPE).unaudited(), &[name]);
         let (method, path) = (MethodFilter::POST.or(MethodFilter::OPTIONS), paths[0]);
         let route = Arc::new((Arc::clone(running), format));
         for path in paths {
@@ -142,15 +119,10 @@ async fn capture(
     let parser = running.parsers.acquire().await.map_err(failed)?;
     let Parsed { key, mut rows, dropped } = offload(move || payload.parse()).await?;
     drop(parser);
-    if !key.as_ref().is_some_and(|it| settings.capture_keys.contains(it)) {
-        match request.gateway.keys().verify(&key.unwrap_or_default()).await {
-            Ok(key) if key.has_scope(SCOPE) => {}
-            Err(problem) if problem.class.status >= 500 => return Err(problem),
-            Ok(_) | Err(_) => {
-                let detail = "Send a key with the scope `capture`, or one of the `capture_keys` of the warehouse.";
-                return Err(KEY_INVALID.because(detail));
-            }
-        }
+    match request.gateway.keys().verify(&key.unwrap_or_default()).await {
+        Ok(key) if key.has_scope(CAPTURE_SCOPE) => {}
+        Err(problem) if problem.class.status >= 500 => return Err(problem),
+        Ok(_) | Err(_) => return Err(KEY_INVALID.because("Send a key with the scope `capture`.")),
     }
 
     // Most clients never read the answer, so the operator is told too.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use boot::secret::Secret;
+use boot::secret::{OperatorToken, Secret};
 use centrifugo::Centrifugo;
 use config::Config;
 use gateway::part::Configured;
@@ -53,6 +53,11 @@ impl Door {
             }
         });
         Self { arrivals, connections }
+    }
+
+    /// The token that opens the routes for operators.
+    pub fn operator_token() -> OperatorToken {
+        OperatorToken::of(&Secret::of(SECRET))
     }
 
     /// The end of a connection that a client holds. None if nobody is there.

@@ -7,7 +7,7 @@ use super::coordinator::coordinator_of;
 use crate::stores::api::{
     Action, Applied, Apply, ApplyDeletion, Binary, Change, ENTRY_BYTES_MAX, EntriesPage, FindEntry,
     Fingerprint, Finish, Finished, INLINE_BYTES_MAX, KeyEntry, KeyError, PageEntries, Prepare,
-    TakesDeletions, Vote, WATCH_KEYS_MAX, WrittenKey,
+    Vote, WATCH_KEYS_MAX, WrittenKey,
 };
 use crate::stores::partition::head::{Cx, Partition};
 use crate::stores::partition::rows::{ID_BYTES, Locks, Prepared, Raw, Record, Value, mix, short};
@@ -121,12 +121,6 @@ impl Handle<ApplyDeletion> for Partition {
         let mut tx = Tx::command(self, cx, seed);
         tx.free_space_soon();
         deletion.0.run(&mut tx)
-    }
-}
-
-impl Answer<TakesDeletions> for Partition {
-    fn answer(&self, _: TakesDeletions, view: &Cx<'_>) -> Result<bool, Never> {
-        Ok(view.release().is_finalized())
     }
 }
 

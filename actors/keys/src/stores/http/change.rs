@@ -65,12 +65,8 @@ pub struct Apply {
 }
 
 /// As [`Apply`], for a change that only deletes. It is taken on a nearly full disk.
-#[data]
+#[data(release = 5)]
 pub struct ApplyDeletion(pub Apply);
-
-/// Asks whether [`ApplyDeletion`] and [`CoordinateDeletion`] may be sent: once the cluster is finalized to release 5.
-#[data]
-pub struct TakesDeletions {}
 
 /// A change that has taken effect.
 #[data]
@@ -101,7 +97,7 @@ pub struct Coordinate {
 }
 
 /// As [`Coordinate`], for a transaction that only deletes. It is taken on a nearly full disk.
-#[data]
+#[data(release = 5)]
 pub struct CoordinateDeletion(pub Coordinate);
 
 /// Has a partition check its conditions, lock its keys, and vote.

@@ -5,7 +5,7 @@
 
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
-use super::access::{Use, enter, problems};
+use super::access::{enter, problems};
 use crate::stores::api::{Action, Binary, Change, KeyError, KeyInputError, LeaseError, StoreName};
 
 /// Acquires a lease that is free.
@@ -20,7 +20,7 @@ pub struct AcquireLease {
     pub holder: String,
     /// Milliseconds after which it expires, unless it is renewed.
     pub ttl_ms: u64,
-    /// An access key of the store.
+    /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
 
@@ -35,7 +35,7 @@ pub struct RenewLease {
     pub token: u64,
     /// Milliseconds from now after which it expires.
     pub ttl_ms: u64,
-    /// An access key of the store.
+    /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
 
@@ -48,7 +48,7 @@ pub struct ReleaseLease {
     pub key: String,
     /// Its token.
     pub token: u64,
-    /// An access key of the store.
+    /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
 
@@ -68,7 +68,7 @@ fn change(
     write: (String, Action),
     token: Option<u64>,
 ) -> Result<HeldLease, Stop> {
-    let store = enter(cx, store, api_key, Use::Write)?;
+    let store = enter(cx, store, api_key)?;
     if store.budget.is_some() {
         return Err(KeyInputError::Volatile.into());
     }

@@ -6,7 +6,7 @@ use base::page::PageLimit;
 use base::waiting::poll;
 use entity::{Operating, Operation, ProblemClass, Stop, data};
 
-use super::access::{Use, check_key, enter, problems};
+use super::access::{check_key, enter, problems};
 use crate::stores::api::{
     Apply, Binary, Change, CountReads, FindEntry, Fingerprint, KeyCondition, KeyEntry, KeyError,
     KeyInputError, PageEntries, Store, StoreName, WAIT_MS_MAX,
@@ -22,7 +22,7 @@ pub struct GetKey {
     pub store: StoreName,
     /// Which key, at most 512 bytes.
     pub key: String,
-    /// An access key of the store.
+    /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
 
@@ -39,7 +39,7 @@ pub struct ListEntries {
     pub limit: PageLimit,
     /// The `next` of the page before.
     pub cursor: Option<Binary>,
-    /// An access key of the store.
+    /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
 
@@ -66,7 +66,7 @@ pub struct WatchKeys {
     pub tag: Option<String>,
     /// Longest wait in milliseconds: at most 5,000, which is the default.
     pub wait_ms: Option<u64>,
-    /// An access key of the store.
+    /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
 
@@ -87,7 +87,7 @@ impl Operation for GetKey {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<KeyEntry, Stop> {
-        let store = enter(cx, &self.store, self.api_key.as_deref(), Use::Read)?;
+        let store = enter(cx, &self.store, self.api_key.as_deref())?;
         check_key(&self.key)?;
         let partition = store.first().of_key(self.key.as_bytes());
         let found = poll(cx, |cx| {
@@ -122,7 +122,7 @@ impl Operation for ListEntries {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<EntryList, Stop> {
         let Self { store, prefix, limit, cursor, api_key } = self.clone();
-        let store = enter(cx, &store, api_key.as_deref(), Use::Read)?;
+        let store = enter(cx, &store, api_key.as_deref())?;
         check_key(&prefix)?;
         let page = PageEntries { prefix, from: cursor.unwrap_or_default(), limit: limit.into() };
         let (mut entries, mut ends) = (Vec::new(), Vec::new());
@@ -148,7 +148,7 @@ impl Operation for WatchKeys {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<WatchedKeys, Stop> {
-        let store = enter(cx, &self.store, self.api_key.as_deref(), Use::Read)?;
+        let store = enter(cx, &self.store, self.api_key.as_deref())?;
         let mut left_ms = self.wait_ms.unwrap_or(WAIT_MS_MAX);
         let ((Some(name), None, ..=WAIT_MS_MAX) | (None, Some(name), ..=WAIT_MS_MAX)) =
             (&self.key, &self.prefix, left_ms)
@@ -162,7 +162,7 @@ impl Operation for WatchKeys {
             let tag = tag(cx, &store, &question, is_cached)?;
             let has_changed = self.tag.as_ref() != Some(&tag);
             if has_changed || left_ms == 0 {
-                enter(cx, &self.store, self.api_key.as_deref(), Use::Read)?;
+                enter(cx, &self.store, self.api_key.as_deref())?;
                 return Ok(WatchedKeys { tag, has_changed });
             }
             cx.pause(Duration::from_millis(left_ms.min(LOOK_PERIOD_MS)))?;

@@ -3,17 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use base::released::ask_finalized;
 use base::waiting::poll;
 use data_encoding::BASE64;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use super::access::{Use, check_key, enter, problems};
+use super::access::{check_key, enter, problems};
 use super::coordinator::coordinator_of;
 use crate::stores::api::{
     Action, Applied, Apply, ApplyDeletion, Binary, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change,
     Coordinate, CoordinateDeletion, Decision, KeyCondition, KeyError, KeyInputError, PartitionId,
-    ReadDecision, Store, StoreName, TTL_MS_MAX, TakesDeletions, UndecidedError, WrittenKey,
+    ReadDecision, Store, StoreName, TTL_MS_MAX, UndecidedError, WrittenKey,
 };
 
 /// Pause before a transaction's decision is first asked for: it takes five records.
@@ -34,7 +33,7 @@ pub struct PutKey {
     pub ttl_ms: Option<u64>,
     /// The version that the key has to have; 0 if it must not be there.
     pub if_version: Option<u64>,
-    /// An access key of the store.
+    /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
 
@@ -47,7 +46,7 @@ pub struct DeleteEntry {
     pub key: String,
     /// The version that the key has to have.
     pub if_version: Option<u64>,
-    /// An access key of the store.
+    /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
 
@@ -62,7 +61,7 @@ pub struct Transact {
     /// Of different keys.
     #[serde(default)]
     pub writes: Vec<KeyWrite>,
-    /// An access key of the store.
+    /// A key with the scope `stores:STORE`.
     pub api_key: Option<String>,
 }
 
@@ -156,7 +155,8 @@ impl Change {
         self.check_input()?;
         let is_deletion = self.is_deletion() && !self.writes.is_empty();
         let mut shares = self.shares(store.first());
-        let frees_space = is_deletion && ask_finalized(&shares[0].0, &TakesDeletions {}, cx)?;
+        let frees_space =
+            is_deletion && cx.if_supported(Operating::require::<ApplyDeletion>)?.is_some();
         if shares.len() <= 1 {
             let Some((partition, change)) = shares.pop() else { return Ok(Ok(Applied::default())) };
             let apply = Apply { change, budget: store.partition_budget() };
@@ -201,7 +201,7 @@ impl Operation for PutKey {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<WrittenKey, Stop> {
         let Self { store, key, value, value_base64, ttl_ms, if_version, api_key } = self.clone();
-        let store = enter(cx, &store, api_key.as_deref(), Use::Write)?;
+        let store = enter(cx, &store, api_key.as_deref())?;
         let write = KeyWrite { key, value, value_base64, ttl_ms, delete: false }.action()?;
         Ok(Change::of_key(write, if_version).commit(cx, &store)??.written.remove(0))
     }
@@ -215,7 +215,7 @@ impl Operation for DeleteEntry {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let store = enter(cx, &self.store, self.api_key.as_deref(), Use::Write)?;
+        let store = enter(cx, &self.store, self.api_key.as_deref())?;
         Change::of_key((self.key.clone(), Action::Delete), self.if_version)
             .commit(cx, &store)??;
         Ok(())
@@ -231,7 +231,7 @@ impl Operation for Transact {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<Applied, Stop> {
         let Self { store, conditions, writes, api_key } = self.clone();
-        let store = enter(cx, &store, api_key.as_deref(), Use::Write)?;
+        let store = enter(cx, &store, api_key.as_deref())?;
         let writes = writes.into_iter().map(KeyWrite::action).collect::<Result<_, _>>()?;
         let mut applied = Change { conditions, writes }.commit(cx, &store)??;
         applied.written.sort_by(|one, other| one.key.cmp(&other.key));

@@ -64,8 +64,7 @@ impl Broker {
 
     /// Whether anything of it is configured.
     pub(crate) fn is_used(&self) -> bool {
-        let RealtimeSettings { namespaces, api_key_digest, verifier, .. } = &self.settings;
-        !namespaces.is_empty() || api_key_digest.is_some() || verifier.is_some()
+        !self.settings.namespaces.is_empty() || self.settings.verifier.is_some()
     }
 
     /// Whether a WebSocket may negotiate compression.

@@ -7,15 +7,13 @@ use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
-use entity::digest::{same, sha256};
+use entity::Problem;
 use entity::route::Access;
-use entity::{Caller, Problem};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::admission::Credentials;
 use gateway::authentication::NOTHING;
 use gateway::json;
-use gateway::keys::key_id;
-use gateway::problem::{MALFORMED_JSON, NOT_FOUND, TOKEN_INVALID};
+use gateway::problem::{MALFORMED_JSON, NOT_FOUND};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
@@ -79,8 +77,9 @@ pub(crate) async fn serve_api(
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let key = given_key(&request).unwrap_or_default();
-    let _pass = request.enter(Access::Operator, credentials(&realtime, &key)?).await?;
+    let key = given_key(&request).filter(|it| !it.is_empty());
+    let key = key.ok_or_else(|| NOT_FOUND.because(NOTHING))?;
+    let _pass = request.enter(Access::Operator, Credentials::Token(&key)).await?;
     let body = request.read_at_most(body, BODY_BYTES_MAX).await?;
     let call = Call { realtime: &realtime, arrival: request.arrival };
     let Some(method) = request.head.uri.path().strip_prefix("/api/") else {
@@ -110,18 +109,6 @@ fn status(code: u16) -> StatusCode {
         106..=108 => StatusCode::BAD_REQUEST,
         112 => StatusCode::RANGE_NOT_SATISFIABLE,
         _ => StatusCode::INTERNAL_SERVER_ERROR,
-    }
-}
-
-/// Admission verifies a key of the keyring; that of the settings is verified here.
-fn credentials<'a>(realtime: &Realtime, key: &'a str) -> Result<Credentials<'a>, Problem> {
-    match realtime.broker.settings.api_key_digest {
-        Some(expected) if same(&sha256(key.as_bytes()), &expected) => {
-            Ok(Credentials::Key(key, Caller::Operator))
-        }
-        _ if key_id(key).is_some() => Ok(Credentials::Token(key)),
-        Some(_) => Err(TOKEN_INVALID.because("Send the key of the server API: `X-API-Key: ...`.")),
-        None => Err(NOT_FOUND.because(NOTHING)),
     }
 }
 

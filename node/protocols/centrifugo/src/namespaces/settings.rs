@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::{Config, Section, SettingError};
-use entity::digest::{DIGEST_BYTES, sha256};
 use serde::Deserialize;
 
 use super::namespace::Namespace;
@@ -15,17 +14,16 @@ use super::token::Verifier;
 const REALTIME: Section = Section::table("realtime");
 const NAMESPACES: Section = Section::list("namespaces");
 
-/// Shortest API key, and shortest secret of tokens, in bytes.
+/// Shortest secret of tokens, in bytes.
 const SECRET_BYTES_MIN: usize = 16;
 
 /// Shortest lease of presence entries, in seconds. It is renewed three times as often.
 const PRESENCE_TTL_SECONDS_MIN: u32 = 3;
 
-/// Settings of channels in namespaces. By default there are no such channels, no tokens and no server API.
+/// Settings of channels in namespaces. By default there are no such channels, and no tokens.
 #[derive(Debug, Default)]
 pub(crate) struct RealtimeSettings {
     pub(super) namespaces: BTreeMap<String, Arc<Namespace>>,
-    pub(crate) api_key_digest: Option<[u8; DIGEST_BYTES]>,
     pub(super) verifier: Option<Verifier>,
     pub(super) presence_ttl: Seconds,
     pub(super) expired_close_delay: Seconds,
@@ -41,6 +39,7 @@ pub(super) struct Seconds(pub(super) u32);
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Written {
+    /// Refused unless it is empty, with the name of its replacement.
     api_key_file: String,
     token_hmac_secret_file: String,
     token_audience: String,
@@ -68,6 +67,10 @@ impl RealtimeSettings {
     }
 
     fn of(written: Written) -> Result<Self, String> {
+        if !written.api_key_file.is_empty() {
+            let why = "api_key_file: remove it, and send a key from `roost keys create NAME --scope realtime`";
+            return Err(why.to_owned());
+        }
         let presence_ttl = written.presence_ttl.unwrap_or(Seconds(60));
         if presence_ttl.0 < PRESENCE_TTL_SECONDS_MIN {
             return Err(format!("presence_ttl is at least \"{PRESENCE_TTL_SECONDS_MIN}s\""));
@@ -76,7 +79,6 @@ impl RealtimeSettings {
             .map(|it| Verifier::new(it.as_bytes(), written.token_audience, written.token_issuer));
         Ok(Self {
             namespaces: BTreeMap::new(),
-            api_key_digest: secret(&written.api_key_file)?.map(|it| sha256(it.as_bytes())),
             verifier,
             presence_ttl,
             expired_close_delay: written.expired_close_delay.unwrap_or(Seconds(25)),
@@ -124,7 +126,8 @@ mod tests {
     fn wrong_settings_are_refused() {
         let cases = [
             ("api_key", "x", "unknown field `api_key`"),
-            ("api_key_file", "/dev/null", "fewer than 16 bytes"),
+            ("api_key_file", "api.key", "`roost keys create NAME --scope realtime`"),
+            ("token_hmac_secret_file", "/dev/null", "fewer than 16 bytes"),
             ("token_hmac_secret_file", "/no/such/file", "cannot read"),
             ("presence_ttl", "60", "presence_ttl: \"60\" is no duration"),
             ("expired_close_delay", "soon", "expired_close_delay: \"soon\" is no duration"),

@@ -1,4 +1,4 @@
-// `front` calls `back` through roost's proxy. Prints the trace id. Usage: shop.mjs NODE_MODULES URL OPERATOR INGEST_TOKEN
+// `front` calls `back` through roost's proxy. Prints the trace id. Usage: shop.mjs NODE_MODULES URL OPERATOR INGEST_KEY
 import assert from 'node:assert';
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';

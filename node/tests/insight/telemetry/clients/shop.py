@@ -1,4 +1,4 @@
-"""`front` calls `back` through roost's proxy. Prints the trace id. Usage: shop.py http|grpc URL OPERATOR INGEST_TOKEN"""
+"""`front` calls `back` through roost's proxy. Prints the trace id. Usage: shop.py http|grpc URL OPERATOR INGEST_KEY"""
 
 import importlib
 import json

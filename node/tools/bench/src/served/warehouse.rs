@@ -68,14 +68,17 @@ impl Warehouse {
         let (api, operator) = (Api::any(&urls)?, Operator::new(&urls[0], &cluster.token)?);
         let token = register(&api, &cluster).await?;
         let me = api.send(&call(Method::GET, "/v2/me", &token)).await?;
-        let settings = json!({ "owner": me["user"], "bucket": BUCKET, "capture_keys": ["bench"], "load_seconds": 10 });
+        let settings = json!({ "owner": me["user"], "bucket": BUCKET, "load_seconds": 10 });
         operator.send(Method::PUT, "warehouse", Some(settings)).await?;
-        // Nodes know the keys a second later.
+        let key = json!({ "name": "bench", "scopes": ["capture"] });
+        let mut key = operator.send(Method::POST, "keys", Some(key)).await?;
+        let secret: String = serde_json::from_value(key["secret"].take())?;
+        // Nodes know the settings a second later.
         sleep(Duration::from_secs(1)).await;
 
         progress.begin(format!("sending {events} events"));
         let (began, before, first) = (Instant::now(), spawned.used(), world::id().time() - SPAN);
-        let (api, capture) = (&api, &call(Method::POST, "/batch/", "bench"));
+        let (api, capture) = (&api, &call(Method::POST, "/batch/", &secret));
         let post = |it| async move {
             api.upload(capture, batch(it, events, first).into()).await.map(drop)
         };

@@ -79,7 +79,7 @@ impl Stores {
         Ok(Copies::ask(&self.spawned.urls(), &self.token).await?.records)
     }
 
-    /// Creates a store and an access key. With a memory budget the store is volatile.
+    /// Creates a store and a key for it. With a memory budget the store is volatile.
     pub(in crate::served) async fn create(
         &self,
         name: &str,
@@ -93,7 +93,8 @@ impl Stores {
             "memory_bytes_max": memory_bytes,
         });
         self.post("/v2/stores".to_owned(), store).await?;
-        let mut key = self.post(format!("/v2/stores/{name}/access-keys"), json!({})).await?;
+        let key = json!({ "name": name, "scopes": [format!("stores:{name}")] });
+        let mut key = self.post("/v2/operator/keys".to_owned(), key).await?;
         let secret: String = serde_json::from_value(key["secret"].take())?;
         Ok(Endpoint { addresses: self.addresses.clone(), secret: Some(secret) })
     }

@@ -1,0 +1,28 @@
+//! The keys that stores and the warehouse have made. Those services hold them until a migration moves them into the keyring.
+
+use std::fmt::Debug;
+
+use cluster::request::Failure;
+use entity::Id;
+use futures::future::BoxFuture;
+
+use super::{ApiKey, KeyCache};
+
+/// Access to those keys, for a gateway that knows neither service.
+pub trait OldKeys: Debug + Send + Sync {
+    /// The key of a secret, whether it was moved or not.
+    fn find<'a>(&'a self, secret: &'a str) -> BoxFuture<'a, Result<Option<ApiKey>, Failure>>;
+
+    /// The first keys from an id on that the services still hold.
+    fn list(&self, from: Id, count: usize) -> BoxFuture<'_, Result<Vec<ApiKey>, Failure>>;
+
+    /// Removes a key from the service that holds it, and yields it.
+    fn remove(&self, id: Id) -> BoxFuture<'_, Result<Option<ApiKey>, Failure>>;
+}
+
+impl KeyCache {
+    /// Accepts these keys too, in all clones.
+    pub fn accept(&self, old: impl OldKeys + 'static) {
+        self.old.get_or_init(|| Box::new(old));
+    }
+}

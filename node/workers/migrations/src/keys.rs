@@ -1,0 +1,212 @@
+//! Up to release 4, stores and the warehouse held keys of their own. This moves them into the keyring, and verifies their secrets.
+//!
+//! The keyring finds such a key by a digest that also covers its owner. So the key of a store opens no later store of the
+//! same name, and a capture key passes as nothing else.
+
+use std::collections::BTreeMap;
+
+use ::keys::stores::api::{
+    CATALOG, Catalogs, DeleteStoreKey, FindStore, PAGE_STORES_MAX, PageStores, STORES_SCOPE, Store,
+    StoreKey, StoreName,
+};
+use base::accounts::api::Digest;
+use base::api_keys::api::{
+    AdoptKeys, ApiKey, CAPTURE_SCOPE, ClientKey, FindApiKey, KeyringId, STORE_SECRET_PREFIX,
+};
+use cluster::request::Failure;
+use entity::digest::{hex, sha256};
+use entity::permission::narrowed;
+use entity::{Id, Kind};
+use futures::future::{BoxFuture, try_join_all};
+use gateway::keys::OldKeys;
+use gateway::part::Mount;
+use runtime::calls::{ask, ask_recent, call};
+use runtime::client::Client;
+use warehouse::warehouse::api::{
+    ForgetCaptureKeys, ReadWarehouse, WarehouseId, WarehouseSettings, Warehouses,
+};
+
+/// The owner of capture keys. That of a store's key is the id of the store.
+const WAREHOUSE: Id = Id::MIN;
+
+/// Moves all keys. Each is in the keyring before it leaves its service, and the keyring takes none that was revoked.
+///
+/// # Errors
+///
+/// When a shard does not answer. A repeat goes on.
+pub async fn move_keys(client: &Client) -> Result<(), Failure> {
+    // From this command on the keyring records revocations, so it has all that follow the reads below.
+    adopt(client, Vec::new()).await?;
+    for name in changed_stores(client).await? {
+        let held = read_store_keys(client, &name).await?;
+        adopt(client, held.clone()).await?;
+        try_join_all(held.iter().map(|it| delete_store_key(client, &name, it.key.id))).await?;
+    }
+    let held = capture_keys(read_warehouse(client).await?);
+    if !held.is_empty() {
+        adopt(client, held).await?;
+        let Ok(()) = call(client, &WarehouseId::ONLY, &ForgetCaptureKeys {}).await?;
+    }
+    Ok(())
+}
+
+/// Has the node accept, list and revoke these keys.
+pub(crate) fn serve_old_keys(node: &Mount<'_>) {
+    node.gateway.keys().accept(ServiceKeys(node.gateway.client.clone()));
+}
+
+#[derive(Debug)]
+struct ServiceKeys(Client);
+
+impl OldKeys for ServiceKeys {
+    fn find<'a>(&'a self, secret: &'a str) -> BoxFuture<'a, Result<Option<ApiKey>, Failure>> {
+        Box::pin(async move {
+            let client = &self.0;
+            let name = secret.strip_prefix(STORE_SECRET_PREFIX).and_then(|it| it.split_once('_'));
+            match name.and_then(|it| it.0.parse().ok()) {
+                Some(name) if has::<Catalogs>(client) => find_of_store(client, name, secret).await,
+                _ if has::<Warehouses>(client) => {
+                    let read = [(WarehouseId::ONLY, ReadWarehouse {})];
+                    let Ok(view) = ask_recent(client, read).await?.remove(0);
+                    find(client, WAREHOUSE, capture_keys(view.settings), secret).await
+                }
+                _ => Ok(None),
+            }
+        })
+    }
+
+    fn list(&self, from: Id, count: usize) -> BoxFuture<'_, Result<Vec<ApiKey>, Failure>> {
+        Box::pin(async move {
+            let (client, mut first) = (&self.0, BTreeMap::new());
+            let mut add = |held: Vec<ClientKey>| {
+                for ClientKey { key, .. } in held.into_iter().filter(|it| it.key.id >= from) {
+                    first.insert(key.id, key);
+                    if first.len() > count {
+                        first.pop_last();
+                    }
+                }
+            };
+            add(capture_keys(read_warehouse(client).await?));
+            for names in changed_stores(client).await?.chunks(PAGE_STORES_MAX) {
+                let reads: Vec<_> = names.iter().map(|it| read_store_keys(client, it)).collect();
+                add(try_join_all(reads).await?.concat());
+            }
+            Ok(first.into_values().collect())
+        })
+    }
+
+    fn remove(&self, id: Id) -> BoxFuture<'_, Result<Option<ApiKey>, Failure>> {
+        Box::pin(async move {
+            let (client, found) = (&self.0, self.list(id, 1).await?.pop());
+            let Some(key) = found.filter(|it| it.id == id) else { return Ok(None) };
+            let store = narrowed(&key.scopes[0], STORES_SCOPE).and_then(|it| it.0.parse().ok());
+            if let Some(store) = store {
+                delete_store_key(client, &store, id).await?;
+            } else if let Some(mut settings) = read_warehouse(client).await? {
+                settings.capture_keys.retain(|it| capture_key(it).key.id != id);
+                // Only a warehouse that was turned off meanwhile refuses its own settings, and that has lost its keys.
+                call(client, &WarehouseId::ONLY, &settings).await.map(drop)?;
+            }
+            Ok(Some(key))
+        })
+    }
+}
+
+async fn find_of_store(
+    client: &Client,
+    name: StoreName,
+    secret: &str,
+) -> Result<Option<ApiKey>, Failure> {
+    let read = FindStore(name.clone());
+    if let Ok(store) = ask_recent(client, [(CATALOG, read.clone())]).await?.remove(0)
+        && let Some(key) = find(client, store.id, store_keys(&name, store), secret).await?
+    {
+        return Ok(Some(key));
+    }
+    // The cache may lack a key that a node of release 4 has just created.
+    let Ok(store) = ask(client, &CATALOG, &read).await? else { return Ok(None) };
+    find(client, store.id, store_keys(&name, store), secret).await
+}
+
+/// Finds a secret among the keys that their owner has `held` a moment ago, or else in the keyring.
+async fn find(
+    client: &Client,
+    owner: Id,
+    held: Vec<ClientKey>,
+    secret: &str,
+) -> Result<Option<ApiKey>, Failure> {
+    let digest = owned_digest(owner, &sha256(secret.as_bytes()));
+    if let Some(found) = held.into_iter().find(|it| it.digest.is(&digest)) {
+        return Ok(Some(found.key));
+    }
+    Ok(ask_recent(client, [(KeyringId::ONLY, FindApiKey(digest))]).await?.remove(0).ok())
+}
+
+async fn adopt(client: &Client, held: Vec<ClientKey>) -> Result<(), Failure> {
+    call(client, &KeyringId::ONLY, &AdoptKeys(held)).await.map(drop)
+}
+
+/// The stores that may have keys: adding one is a change.
+async fn changed_stores(client: &Client) -> Result<Vec<StoreName>, Failure> {
+    let (mut names, mut from) = (Vec::new(), has::<Catalogs>(client).then_some(None));
+    while let Some(first) = from {
+        let Ok(page) = ask(client, &CATALOG, &PageStores { from: first, limit: u32::MAX }).await?;
+        from = page.0.get(PAGE_STORES_MAX).map(|it| Some(it.0.clone()));
+        let stores = page.0.into_iter().take(PAGE_STORES_MAX);
+        names.extend(stores.filter(|it| it.1.revision > 0).map(|it| it.0));
+    }
+    Ok(names)
+}
+
+async fn read_store_keys(client: &Client, name: &StoreName) -> Result<Vec<ClientKey>, Failure> {
+    let store = ask(client, &CATALOG, &FindStore(name.clone())).await?;
+    Ok(store.map_or_default(|it| store_keys(name, it)))
+}
+
+async fn delete_store_key(client: &Client, store: &StoreName, id: Id) -> Result<(), Failure> {
+    call(client, &CATALOG, &DeleteStoreKey { store: store.clone(), id }).await.map(drop)
+}
+
+async fn read_warehouse(client: &Client) -> Result<Option<WarehouseSettings>, Failure> {
+    if !has::<Warehouses>(client) {
+        return Ok(None);
+    }
+    let Ok(view) = ask(client, &WarehouseId::ONLY, &ReadWarehouse {}).await?;
+    Ok(view.settings)
+}
+
+fn store_keys(name: &StoreName, Store { id: owner, access_keys, .. }: Store) -> Vec<ClientKey> {
+    let key = |StoreKey { view, digest }| {
+        let scope =
+            format!("{STORES_SCOPE}:{name}{}", if view.is_read_only { ":read" } else { "" });
+        client_key(view.id, view.label, scope, owned_digest(owner, &digest))
+    };
+    access_keys.into_iter().map(key).collect()
+}
+
+fn capture_keys(settings: Option<WarehouseSettings>) -> Vec<ClientKey> {
+    settings.into_iter().flat_map(|it| it.capture_keys).map(|it| capture_key(&it)).collect()
+}
+
+/// It has the name and the id under which release 4 lists it.
+fn capture_key(secret: &str) -> ClientKey {
+    let digest = sha256(secret.as_bytes());
+    let name = format!("sha256-{}", hex(&digest[..4]));
+    let bits = *sha256(name.as_bytes()).first_chunk().expect("a digest has 32 bytes");
+    let id = Id(u64::from_be_bytes(bits).into());
+    client_key(id, name, CAPTURE_SCOPE.to_owned(), owned_digest(WAREHOUSE, &digest))
+}
+
+fn client_key(id: Id, name: String, scope: String, digest: Digest) -> ClientKey {
+    let key = ApiKey { id, name, scopes: vec![scope], expires_at: None };
+    ClientKey { key, digest, creator: None, is_adopted: true }
+}
+
+fn owned_digest(owner: Id, digest: &[u8]) -> Digest {
+    Digest(sha256(&[&owner.0.to_be_bytes(), digest].concat()))
+}
+
+/// Whether the program has the service of an entity.
+fn has<K: Kind>(client: &Client) -> bool {
+    client.node().registry().kind(K::TAG).is_some()
+}
