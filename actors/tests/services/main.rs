@@ -2,7 +2,6 @@
 
 mod access_keys;
 mod accounts;
-mod backfill;
 mod changes;
 mod chat;
 mod chat_list;
@@ -15,6 +14,7 @@ mod jobs;
 mod kind_ids;
 mod lifecycle;
 mod locks;
+mod migrations;
 mod moderation;
 mod notifications;
 mod own_users;

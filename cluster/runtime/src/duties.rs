@@ -101,6 +101,7 @@ fn host_all(host: &Host, branch: &Supervisor) {
                     context.sleep(LATE).await;
                 }
                 let now = roster.borrow_and_update().clone();
+                host.health().readiness.observe(&now);
                 if now.is_below_floor() {
                     floor::raise(host.router()).await;
                     continue;

@@ -9,6 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cluster::meta::backups::RestoreStage;
 use cluster::meta::{Member, Roster};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
@@ -57,6 +58,8 @@ pub enum NotReady {
     NoCluster,
     /// The release of the cluster is too old, and is raised once all nodes run this program.
     BelowFloor,
+    /// Its cluster was raised to the floor or restored, and the stored data is being migrated.
+    DataMigration,
     /// Its disk does not complete writes.
     DiskStalled,
     /// Its replicas of these shards do not count.
@@ -76,6 +79,9 @@ struct State {
     current: BTreeMap<GroupId, Member>,
     /// For each group that is assigned to this node: the last of its members that has been a current voter.
     voted: BTreeMap<GroupId, Member>,
+    /// Whether the node has seen its cluster below the floor, or being restored.
+    has_old_data: bool,
+    is_migrating: bool,
 }
 
 /// Decides in which groups the node has to vote.
@@ -97,7 +103,23 @@ impl Node {
     ///
     /// Why it does not.
     pub fn readiness(&self) -> Result<(), NotReady> {
-        assess(self.parts())
+        assess(self.parts())?;
+        let is_migrating = self.parts().health.readiness.0.with(|it| it.is_migrating);
+        if is_migrating { Err(NotReady::DataMigration) } else { Ok(()) }
+    }
+
+    /// Keeps the node from being ready, if its cluster was raised to the floor or restored since its start. Returns
+    /// whether it was. Otherwise the cluster has served with its data before, and goes on.
+    pub fn begin_data_migration(&self) -> bool {
+        self.parts().health.readiness.0.with(|state| {
+            state.is_migrating = state.has_old_data;
+            state.is_migrating
+        })
+    }
+
+    /// Lets the node be ready again.
+    pub fn end_data_migration(&self) {
+        self.parts().health.readiness.0.with(|it| it.is_migrating = false);
     }
 }
 
@@ -105,6 +127,12 @@ impl Readiness {
     /// Notes that the node has started without any replica.
     pub(crate) fn start_empty(&self) {
         self.0.with(|it| it.phase = Phase::Joining);
+    }
+
+    /// Notes whether a roster is that of a cluster which has yet to serve with its data.
+    pub(crate) fn observe(&self, roster: &Roster) {
+        let is_restoring = roster.restore != RestoreStage::Done;
+        self.0.with(|it| it.has_old_data |= roster.is_below_floor() || is_restoring);
     }
 }
 

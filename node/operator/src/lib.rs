@@ -41,6 +41,5 @@ mod waiting;
 pub use blob_store::BlobReadiness;
 pub use overview::is_serving;
 pub use part::Operator;
-pub use resealing::CredentialMigration;
 pub use scrape::{disk_metrics, metrics};
 pub use waiting::waiting;

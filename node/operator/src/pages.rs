@@ -155,6 +155,7 @@ fn explain(not_ready: &NotReady, full_disk: Option<u64>) -> String {
         NotReady::BelowFloor => {
             "The upgrade needs all nodes to start with this program.".to_owned()
         }
+        NotReady::DataMigration => "The data of an earlier version is being migrated.".to_owned(),
         NotReady::DiskStalled => {
             "The disk of this node is stalled: it completes no writes.".to_owned()
         }

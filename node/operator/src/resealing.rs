@@ -7,8 +7,7 @@ use bytes::Bytes;
 use cluster::credentials::{FindLocked, LockedCredential, Reseal, read_cursor};
 use cluster::request::Failure;
 use cluster::slots::ShardId;
-use entity::Release;
-use futures::future::{BoxFuture, join};
+use futures::future::join;
 use gateway::part::Mount;
 use runtime::calls::{ask, call};
 use runtime::client::Client;
@@ -23,23 +22,16 @@ const LOGGED_MAX: usize = 100;
 /// The service of each node that answers with the content of a sealed probe, or with nothing if it lacks the key.
 const PROBE: &str = "sealing probe";
 
-/// Moves credentials that older data has elsewhere into rows, before a shard is resealed. An earlier part may provide it.
-#[derive(Clone, Copy, Debug)]
-pub struct CredentialMigration(pub fn(&Client) -> BoxFuture<'_, Result<(), Failure>>);
-
 pub(crate) fn add(node: &Mount<'_>) {
-    let (client, migration) = (node.gateway.client.clone(), node.find::<CredentialMigration>());
-    let task = move || keep_sealed(client.clone(), migration);
-    node.gateway.client.supervisor().keep("resealing", task);
+    let client = node.gateway.client.clone();
+    node.gateway.client.supervisor().keep("resealing", move || keep_sealed(client.clone()));
 }
 
-async fn keep_sealed(client: Client, migration: Option<CredentialMigration>) {
+async fn keep_sealed(client: Client) {
     let sealer = &client.node().registry().settings.sealer;
     let open = |probe: Bytes| ready(sealer.open(PROBE.as_bytes(), &probe).unwrap_or_default());
     // For each activation: the leader in between may have had another key.
-    let resealing = on_activation(&client, "resealing", Release::OLDEST, |shard| {
-        reseal(&client, shard, migration)
-    });
+    let resealing = on_activation(&client, "resealing", |shard| reseal(&client, shard));
     join(client.node().rpc().serve(PROBE, open), resealing).await;
 }
 
@@ -53,11 +45,7 @@ async fn node_without_key(client: &Client) -> Option<String> {
 }
 
 /// Returns false if the shard has to wait until all nodes have the key.
-async fn reseal(
-    client: &Client,
-    shard: ShardId,
-    migration: Option<CredentialMigration>,
-) -> Result<bool, Failure> {
+async fn reseal(client: &Client, shard: ShardId) -> Result<bool, Failure> {
     let Ok(before) = ask(client, &shard, &FindLocked::default()).await?;
     if before.pending_shards.is_empty() {
         return Ok(true);
@@ -69,9 +57,6 @@ async fn reseal(
              the same sealing_secret_files; see docs/secrets.md"
         );
         return Ok(false);
-    }
-    if let Some(CredentialMigration(migrate)) = migration {
-        migrate(client).await?;
     }
     while call(client, &shard, &Reseal {}).await? == Ok(true) {}
 

@@ -106,3 +106,19 @@ fn blobs_move_to_a_shared_folder_and_back() {
     assert_eq!(files(), 0);
     machines.check(&SIZES);
 }
+
+#[test]
+fn blobs_in_the_data_folder_become_copies_on_the_nodes() {
+    let mut machines = Machines::without_nodes("blobs-own-folder");
+    // Older programs had this place without a setting.
+    (machines.peers, machines.settings) = ("a", vec![("ROOST_BLOBS", "{place = 'a/blobs'}")]);
+    machines.start("a");
+    machines.open_account();
+    machines.put('a', SIZES[2]);
+    machines.stop('a');
+
+    machines.settings.clear();
+    machines.start("a");
+    machines.wait_for_copies(1, 0);
+    machines.check(&SIZES[2..]);
+}

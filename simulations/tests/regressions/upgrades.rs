@@ -1,14 +1,32 @@
 //! Upgrades: a cluster below the floor is raised to it, and one of the previous release waits for an operator.
+//! Migrations add the rows that its data lacks.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use actors::accounts::api::{Open, PutProfile, UserId};
+use actors::chat::api::{Append, ConversationId, StartDirect};
+use actors::media::api::{AddFile, DetachFiles, FileId, FileUse, LibraryId};
+use actors::moderation::api::{AccountListId, RemoveAccount};
+use actors::notifications::Members;
+use actors::notifications::api::Topics;
+use actors::posts::Locked;
+use actors::posts::api::{AuthorId, Authors, BucketId, NoteAuthor, PublishPost};
+use actors::reactions::api::Unrestrict;
+use bytes::Bytes;
 use cluster::meta::NodeRecord;
 use cluster::meta::api::{Finalize, Join};
+use cluster::slots::SLOTS;
+use cluster::storage::entity_of;
 use cluster::transport::NodeId;
-use entity::Release;
+use entity::transaction::{Order, Part, Range};
+use entity::{Caller, Command, Id, Key, Kind, Release, Table};
 use futures::FutureExt;
+use runtime::calls::call_as;
 use runtime::meta;
 use runtime::readiness::NotReady;
+use serde_json::{Value, from_value, json};
 use tokio::time::sleep;
 
 use super::rig::{Cluster, SECOND, SHARD, run_at, throughout, until};
@@ -17,12 +35,29 @@ const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
 const BELOW_FLOOR: Release = Release(Release::OLDEST.0 - 1);
 
+const ANN: UserId = UserId(Id(1));
+const BEN: UserId = UserId(Id(2));
+
+type Rows = BTreeSet<(Bytes, Bytes)>;
+
 /// Records that a node has started with this program.
 async fn announce(cluster: &Cluster, node: NodeId) {
     let router = cluster.router(node);
     until("it has its record", &|| router.roster().nodes.contains_key(&node)).await;
     let node = NodeRecord { release: Release::NEWEST.0, ..router.roster().nodes[&node].clone() };
     meta::once(router, "join", &Join { node }).boxed_local().await.unwrap();
+}
+
+async fn finalize(cluster: &Cluster) {
+    let finalize = Finalize { release: Release::NEWEST.0 };
+    meta::once(cluster.router(NODES[0]), "finalize", &finalize).boxed_local().await.unwrap();
+    until("it is finalized", &|| serves_at(cluster, Release::NEWEST)).await;
+}
+
+fn migrate(cluster: &Cluster, nodes: &[NodeId]) {
+    for node in nodes {
+        migrations::start(&cluster.node(*node).client);
+    }
 }
 
 async fn restart_all(cluster: &mut Cluster) {
@@ -89,12 +124,137 @@ fn the_previous_release_serves_until_an_operator_finalizes() {
             announce(&cluster, node).await;
             assert_eq!(cluster.write(node).await, sum);
         }
+        // No step can complete without the leader, and no node waits for one.
+        migrate(&cluster, &cluster.replicas[1..]);
         throughout(3 * SECOND, "it can go back", &|| serves_at(&cluster, Release::OLDEST)).await;
 
-        let finalize = Finalize { release: Release::NEWEST.0 };
-        meta::once(cluster.router(NODES[0]), "finalize", &finalize).boxed_local().await.unwrap();
-        until("it is finalized", &|| serves_at(&cluster, Release::NEWEST)).await;
+        finalize(&cluster).await;
         assert_eq!(cluster.write(NODES[0]).await, 5);
     };
     run_at(Release::OLDEST, 3, &|it| script(it).boxed_local());
+}
+
+#[test]
+fn a_raised_cluster_is_ready_when_its_data_is_migrated() {
+    let script = async |cluster: Cluster| {
+        for node in NODES {
+            announce(&cluster, node).await;
+        }
+        until("it is raised", &|| serves_at(&cluster, Release::OLDEST)).await;
+        let nodes = cluster.assigned(SHARD);
+        until("the preferred member leads", &|| cluster.leads(nodes[0], SHARD)).await;
+
+        migrate(&cluster, &nodes[1..]);
+        let waits =
+            |it: &NodeId| cluster.node(*it).node.readiness() == Err(NotReady::DataMigration);
+        until("the followers wait", &|| nodes[1..].iter().all(waits)).await;
+        throughout(10 * SECOND, "the followers wait", &|| nodes[1..].iter().all(waits)).await;
+        migrate(&cluster, &nodes[..1]);
+        until("it serves", &|| serves_at(&cluster, Release::OLDEST)).await;
+    };
+    run_at(BELOW_FLOOR, 3, &|it| script(it).boxed_local());
+}
+
+#[test]
+fn migrations_end_with_the_same_rows_wherever_the_power_fails() {
+    let (entry_count, expected) = migrated(None);
+    for entries in 1..entry_count {
+        let (_, rows) = migrated(Some(entries));
+        let differing: Vec<_> = rows.symmetric_difference(&expected).collect();
+        assert!(differing.is_empty(), "after {entries} entries: {differing:?}");
+    }
+}
+
+/// Runs all steps on old rows. The power fails when they have written so many log entries. Returns how many were written
+/// in all, and the rows.
+fn migrated(fails_after: Option<u64>) -> (u64, Rows) {
+    let result = RefCell::default();
+    let script = async |mut cluster: Cluster| {
+        let lacking = store_old_rows(&cluster).boxed_local().await;
+        for node in NODES {
+            announce(&cluster, node).await;
+        }
+        finalize(&cluster).await;
+        let applied = |it: &Cluster| it.group(it.replicas[0], SHARD).unwrap().status().applied;
+        let before = applied(&cluster);
+
+        migrate(&cluster, &NODES);
+        if let Some(entries) = fails_after {
+            while applied(&cluster) < before + entries {
+                sleep(Duration::from_millis(1)).await;
+            }
+            restart_all(&mut cluster).await;
+            migrate(&cluster, &NODES);
+        }
+        sleep(20 * SECOND).await;
+
+        let rows = rows(&cluster, &[Part::Head, Part::Row]);
+        assert_eq!(lacking.difference(&rows).next(), None);
+        let count = |kind: u16, table: u8| {
+            let keys = rows.iter().filter_map(|it| entity_of(&it.0));
+            keys.filter(|it| it.1 == kind && it.3.starts_with(&[Part::Row as u8, table])).count()
+        };
+        assert_eq!([count(Authors::TAG, Locked::TAG), count(Topics::TAG, Members::TAG)], [1, 2]);
+        result.replace((applied(&cluster) - before, rows));
+    };
+    run_at(Release::OLDEST, 3, &|it| script(it).boxed_local());
+    result.take()
+}
+
+/// Stores a locked account, and another one with a private post and a message that show files. It then takes back what
+/// older releases did not record of these, and returns those rows.
+async fn store_old_rows(cluster: &Cluster) -> Rows {
+    for (user, handle) in [(ANN, "ann"), (BEN, "ben")] {
+        send::<Open>(cluster, &user, json!({ "handle": handle, "password_hash": "" })).await;
+    }
+    sleep(SECOND).await;
+    send::<PutProfile>(cluster, &BEN, json!({ "links": [], "is_locked": true })).await;
+    let (library, files) = (LibraryId(ANN), [3, 4].map(|it| FileId(Id(it))));
+    for file in files {
+        let add = json!({ "file": file, "name": "a", "content_type": "", "bytes": 1 });
+        send::<AddFile>(cluster, &library, add).await;
+    }
+    let file =
+        json!({ "file": files[0], "width": 1, "height": 1, "blurhash": "", "is_animated": false });
+    let publish = json!({
+        "body": "?", "mentions": [], "visibility": "followers", "attachments": [{ "files": [file] }],
+    });
+    let post = send::<PublishPost>(cluster, &AuthorId(ANN), publish).await.post;
+    let chat = ConversationId::direct(ANN, BEN);
+    send::<StartDirect>(cluster, &chat, json!({ "user": BEN })).await;
+    let file = json!({ "file": files[1], "name": "a", "bytes": 1, "is_video": false });
+    let append = json!({ "client_id": "a", "body": "", "mentions": [], "files": [file] });
+    send::<Append>(cluster, &chat, append).await;
+    sleep(SECOND).await;
+
+    let recorded = rows(cluster, &[Part::Row]);
+    let uses = [FileUse::Post(post.0), FileUse::Message { conversation: chat.0, seq: 1 }];
+    for (file, by) in files.into_iter().zip(uses) {
+        send::<DetachFiles>(cluster, &library, json!({ "files": [file], "by": by })).await;
+    }
+    send::<RemoveAccount>(cluster, &AccountListId::ONLY, json!({ "user": ANN })).await;
+    send::<NoteAuthor>(cluster, &BucketId::of(post), json!({ "post": post })).await;
+    send::<Unrestrict>(cluster, &post, json!({})).await;
+    sleep(SECOND).await;
+    let lacking = &recorded - &rows(cluster, &[Part::Row]);
+    assert_eq!(
+        lacking.len(),
+        6,
+        "two uses, two of the list, the index and the thread: {lacking:?}"
+    );
+    lacking
+}
+
+/// Sends a command as [`ANN`].
+async fn send<C: Command>(cluster: &Cluster, to: &<C::Kind as Kind>::Key, json: Value) -> C::Reply {
+    let (client, command) = (&cluster.node(NODES[0]).client, from_value::<C>(json).unwrap());
+    call_as(client, Caller::Account(ANN.0), to, &command).boxed_local().await.unwrap().unwrap()
+}
+
+/// These parts of all entities.
+fn rows(cluster: &Cluster, parts: &[Part]) -> Rows {
+    let all = Range { from: vec![0], to: SLOTS.to_bytes(), order: Order::Up, limit: 1_000 };
+    let rows = cluster.group(NODES[0], SHARD).unwrap().rows(SHARD).range(&all).unwrap();
+    let is_wanted = |rest: &[u8]| parts.iter().any(|it| rest[0] == *it as u8);
+    rows.into_iter().filter(|it| entity_of(&it.0).is_some_and(|it| is_wanted(it.3))).collect()
 }

@@ -48,7 +48,6 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("node/workers/monitoring", &[RUNTIME, "gateway operator otlp outbound senders telemetry"]),
     ("node/workers/backup", &[RUNTIME, "base boot fdb gateway node/libs/*"]),
     ("node/workers/partial-restore", &[RUNTIME, PLUGIN, "backup engine engine-fjall"]),
-    ("node/workers/migrations", &[RUNTIME, PLUGIN, "operator"]),
     ("node/workers/functions", &[RUNTIME, PLUGIN, "proxy resp"]),
     ("node/workers/*", &[RUNTIME, PLUGIN]),
     // Protocols do not use each other, but for the cache and for responses with the bytes of a file.

@@ -19,7 +19,6 @@ pub use crate::chat::events::{
     ConversationDeleted, ConversationWritten, MessageDeleted, MessageMissed, MessageWritten,
     UserInvited,
 };
-pub use crate::chat::file_pages::{MessageFiles, MessageFilesPage, PageMessageFiles};
 pub use crate::chat::history::{FindMessage, FoundMessage, PageMessages, StoredMessages};
 pub use crate::chat::inbox::{
     CheckRoom, ConversationIds, IsMember, ListedConversations, PageListed, listed_conversations,
@@ -31,6 +30,7 @@ pub use crate::chat::inspection::{InspectConversation, InspectedConversation, Re
 pub use crate::chat::inviters::{EndInvitationFrom, FindInviters, PossibleInviters};
 pub use crate::chat::limits::*;
 pub use crate::chat::messages::{AppendWithCustom, ChangeMessage};
+pub use crate::chat::migration::{MessageFiles, MessageFilesPage, PageMessageFiles};
 pub use crate::chat::names::{AnnounceName, NotePeerName};
 pub use crate::chat::notices::RewordInvitations;
 use crate::chat::old_layouts::DeliverChangeV1;

@@ -13,7 +13,7 @@
 //! - `index`: the order of a long list by activity; `names`: new names of the other users in it
 //! - `waiting`: invitations and requests in an inbox; `directory`: the list of public channels
 //! - [`start`], [`write`](mod@write), [`read`]: operations; [`view`]: what they answer; `everyone`: mentions
-//! - `file_uses`: reports the files of messages; `file_pages`: lists them for the backfill
+//! - `file_uses`: reports the files of messages; `migration`: lists them after an upgrade
 //! - [`channel`]: live channels; `hiding`: blocks and mutes on them
 //! - `searchable`: messages in the search index
 //! - [`service`]: service definition
@@ -30,7 +30,6 @@ mod directory;
 mod events;
 mod everyone;
 mod fan_out;
-mod file_pages;
 mod file_uses;
 mod hiding;
 mod history;
@@ -41,6 +40,7 @@ mod inviters;
 mod limits;
 mod members;
 mod messages;
+mod migration;
 mod names;
 mod notices;
 mod old_layouts;

@@ -8,6 +8,7 @@ use entity::{Id, Time, contract, data, event};
 pub use crate::media::custom_size::{
     AnySize, CustomSize, NoCustomSize, PictureShape, WIDTH_MAX, WIDTH_MIN,
 };
+pub use crate::media::migration::BackfillUse;
 pub use crate::media::refusals::{
     AddFileError, DescribeFileError, FindFileError, SignPictureError, UnknownFileError,
 };
@@ -16,8 +17,8 @@ pub use crate::media::sign_picture::{PictureAddress, SignPicture};
 pub use crate::media::size::{NoSize, Size, Stored, is_picture_key};
 pub use crate::media::take_down::{InspectFile, InspectedFile, RestoreFile, TakeDownFile};
 pub use crate::media::uses::{
-    AttachFiles, BackfillUse, DetachFiles, FileAudience, FileUse, FileUses, ReadUses, USES_MAX,
-    attach_files, detach_files,
+    AttachFiles, DetachFiles, FileAudience, FileUse, FileUses, ReadUses, USES_MAX, attach_files,
+    detach_files,
 };
 pub use crate::media::viewer_key::ViewerKey;
 

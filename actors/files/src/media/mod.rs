@@ -11,6 +11,7 @@
 //! - `edit_profile`: operation that replaces a profile, and checks its avatar
 //! - [`find_file`]: operation that finds the object of a file in a size
 //! - `sign_picture`: signed addresses of pictures in any size; `viewer_key`: addresses for one account
+//! - `migration`: commands of the steps that add rows after an upgrade
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
@@ -19,6 +20,7 @@ mod custom_size;
 mod edit_profile;
 pub mod find_file;
 pub mod library;
+mod migration;
 mod refusals;
 mod retention;
 mod service;

@@ -78,18 +78,6 @@ pub struct DetachFiles {
     pub by: FileUse,
 }
 
-/// Records a use that the backfill has found. One whose post or message was deleted meanwhile grants no access. A repeat
-/// changes nothing.
-#[data]
-pub struct BackfillUse {
-    /// The files of one post or message.
-    pub files: Vec<FileId>,
-    /// What shows them.
-    pub by: FileUse,
-    /// Whether that is a public post. Of more than [`USES_MAX`] uses, the others are forgotten first.
-    pub is_public: bool,
-}
-
 /// Asks for the uses of a file. Refuses a file that is taken down.
 #[data]
 #[derive(Copy)]
@@ -123,7 +111,7 @@ pub fn detach_files<E: Entity>(
 }
 
 /// Changes the uses of those `files` that still exist.
-fn update(files: &[FileId], change: impl Fn(&mut Vec<FileUse>), cx: &mut Cx<'_>) {
+pub(super) fn update(files: &[FileId], change: impl Fn(&mut Vec<FileUse>), cx: &mut Cx<'_>) {
     for file in files {
         let before = cx.get::<Uses>(file);
         let (mut uses, row): (_, fn(_) -> _) = match before.clone() {
@@ -157,18 +145,6 @@ impl Handle<AttachFiles> for Library {
 impl Handle<DetachFiles> for Library {
     fn handle(&mut self, detach: DetachFiles, cx: &mut Cx<'_>) -> Result<(), Never> {
         update(&detach.files, |uses| uses.retain(|it| *it != detach.by), cx);
-        Ok(())
-    }
-}
-
-impl Handle<BackfillUse> for Library {
-    fn handle(&mut self, found: BackfillUse, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let add = |uses: &mut Vec<FileUse>| {
-            if !uses.contains(&found.by) {
-                uses.insert(if found.is_public { uses.len() } else { 0 }, found.by);
-            }
-        };
-        update(&found.files, add, cx);
         Ok(())
     }
 }

@@ -6,8 +6,8 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::moderation::api::{
-    AccountLists, AddAccounts, IsBackfilled, ListedAccount, ListedAccounts, NoteApplication,
-    NoteBackfilled, NoteStanding, PageAccounts, RemoveAccount,
+    AccountLists, AddAccounts, ListedAccount, ListedAccounts, NoteApplication, NoteStanding,
+    PageAccounts, RemoveAccount,
 };
 
 /// The list of accounts; all of it is in tables.
@@ -19,7 +19,7 @@ type Cx<'a> = Context<'a, AccountList>;
 
 impl Entity for AccountList {
     type Kind = AccountLists;
-    type Tables = (Rows<Listed>, Rows<Backfilled>);
+    type Tables = (Rows<Listed>,);
 }
 
 /// Every account twice: in the section of all accounts, and in that of its standing.
@@ -30,16 +30,6 @@ impl Table for Listed {
     const TAG: u8 = 1;
     type Key = (u8, UserId);
     type Row = ListedAccount;
-}
-
-/// The shards whose accounts of earlier releases are listed.
-pub(super) enum Backfilled {}
-
-impl Table for Backfilled {
-    const NAME: &'static str = "backfilled";
-    const TAG: u8 = 2;
-    type Key = u32;
-    type Row = ();
 }
 
 impl Handle<AddAccounts> for AccountList {
@@ -78,19 +68,6 @@ impl Handle<RemoveAccount> for AccountList {
     fn handle(&mut self, remove: RemoveAccount, cx: &mut Cx<'_>) -> Result<(), Never> {
         take(remove.user, cx);
         Ok(())
-    }
-}
-
-impl Handle<NoteBackfilled> for AccountList {
-    fn handle(&mut self, note: NoteBackfilled, cx: &mut Cx<'_>) -> Result<(), Never> {
-        cx.put::<Backfilled>(&note.shard, &());
-        Ok(())
-    }
-}
-
-impl Answer<IsBackfilled> for AccountList {
-    fn answer(&self, asked: IsBackfilled, cx: &Cx<'_>) -> Result<bool, Never> {
-        Ok(cx.get::<Backfilled>(&asked.shard).is_some())
     }
 }
 

@@ -11,6 +11,9 @@ pub use crate::moderation::evidence::{
     EraseOwner, EvidenceList, ExpireEvidence, IsEvidenceKept, ReadEvidence,
 };
 pub use crate::moderation::file_access::{file_audience, video_audience};
+pub use crate::moderation::migration::{
+    IsMigrated, MigrationId, NoteScanProgress, ReadScanProgress, ScanProgress,
+};
 pub use crate::moderation::own_reports::{OwnReport, OwnReports, PageOwnReports};
 pub use crate::moderation::refusals::{
     ActionError, ModeratorError, NotAdmittedError, ReportError, SiteInvitationError,
@@ -74,22 +77,10 @@ contract! {
             3: NoteApplication -> (),
             #[frees_space]
             4: RemoveAccount -> (),
-            5: NoteBackfilled -> (),
+            // Command 5, query 2 and table 2 are retired.
         }
         queries {
             1: PageAccounts -> ListedAccounts,
-            2: IsBackfilled -> bool,
-        }
-    }
-
-    /// The family of the one entity that tracks the scan for attachments of earlier releases.
-    pub AttachmentBackfills(AttachmentBackfillId) "moderation.attachment_backfill" {
-        commands {
-            1: NoteScanProgress -> (),
-        }
-        queries {
-            1: ReadScanProgress -> ScanProgress,
-            2: AreAttachmentsBackfilled -> bool,
         }
     }
 }
@@ -331,52 +322,6 @@ pub struct RemoveAccount {
     /// The account.
     pub user: UserId,
 }
-
-/// Notes that the accounts which earlier releases stored in a shard are listed.
-#[data]
-pub struct NoteBackfilled {
-    /// Number of the shard.
-    pub shard: u32,
-}
-
-/// Asks whether the accounts which earlier releases stored in a shard are listed.
-#[data]
-pub struct IsBackfilled {
-    /// Number of the shard.
-    pub shard: u32,
-}
-
-/// How far a shard was scanned for attachments of earlier releases. Greater is further.
-#[data]
-#[derive(Copy, Ord, PartialOrd)]
-pub enum ScanProgress {
-    /// The attachments in all slots before this one are recorded.
-    NextSlot(u16),
-    /// All its attachments are recorded.
-    Done,
-}
-
-/// Notes how far a shard was scanned. A repeat changes nothing, nor does a late note of a former leader.
-#[data]
-pub struct NoteScanProgress {
-    /// Number of the shard.
-    pub shard: u32,
-    /// How many shards the cluster has.
-    pub shard_count: u32,
-    /// How far it was scanned.
-    pub progress: ScanProgress,
-}
-
-/// Asks how far a shard was scanned.
-#[data]
-pub struct ReadScanProgress {
-    /// Number of the shard.
-    pub shard: u32,
-}
-
-/// Asks whether all shards were scanned for attachments of earlier releases.
-#[data]
-pub struct AreAttachmentsBackfilled {}
 
 /// Asks for accounts, newest first.
 #[data]

@@ -18,9 +18,7 @@ use social::blocks::api::check_blocked;
 use social::posts::api::{AuthorId, InspectPost, PostId, PostRef, Visibility, look_up};
 
 use crate::moderation::access::may_moderate;
-use crate::moderation::api::{
-    AreAttachmentsBackfilled, AttachmentBackfillId, DeskId, IsFileReported,
-};
+use crate::moderation::api::{DeskId, IsFileReported, IsMigrated, MigrationId};
 
 /// Decides whether the caller may fetch a file now, in any size or form. Every way to its bytes asks this.
 ///
@@ -129,7 +127,7 @@ fn audience_of_backfilled(
 ) -> Result<Option<FileAudience>, Stop> {
     let mut audience = audience_of_uses(owner, file, uses, cx)?;
     if audience != Some(FileAudience::Public) {
-        let asked = [(AttachmentBackfillId::ONLY, AreAttachmentsBackfilled {})];
+        let asked = [(MigrationId::ATTACHMENTS, IsMigrated {})];
         if !cx.ask_many_recent(asked)?.remove(0)? {
             return Ok(Some(FileAudience::Untracked));
         }

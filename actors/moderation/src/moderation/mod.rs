@@ -5,7 +5,7 @@
 //! was reported; the queue also reads the current one from its service.
 //!
 //! - [`api`]: contract of moderation, with its `values` and all `refusals`
-//! - `desk`, with `cases`, `evidence`, `notices`, `own_reports`, `actions`, `tags` and `invitations`; `account_list`; `attachment_backfill`: the entities
+//! - `desk`, with `cases`, `evidence`, `notices`, `own_reports`, `actions`, `tags` and `invitations`; `account_list`; `migration`: the entities
 //! - `access`: the rule for who may moderate; `file_access`: the rule for who may fetch a file, which `video_channel` asks too
 //! - [`inspect`]: reads subjects and accounts from their services
 //! - [`report`], [`moderate`], [`lists`], [`review`], [`roles`], [`invite`], [`registration`], `erase_account`: operations
@@ -16,7 +16,6 @@ mod access;
 mod account_list;
 mod actions;
 pub mod api;
-mod attachment_backfill;
 mod cases;
 mod desk;
 mod erase_account;
@@ -26,6 +25,7 @@ pub mod inspect;
 mod invitations;
 pub mod invite;
 pub mod lists;
+mod migration;
 pub mod moderate;
 mod notices;
 mod own_reports;

@@ -8,12 +8,12 @@ use crate::moderation::api::{
     AccountListId, AddAccounts, BarHashtag, DeskId, ForgetModerator, ListBarredHashtags,
     ListSiteInvitations, NoteStanding, RemoveAccount, RevokeSiteInvitation, UnbarHashtag,
 };
-use crate::moderation::attachment_backfill::AttachmentBackfill;
 use crate::moderation::desk::Desk;
 use crate::moderation::erase_account::erasure_route;
 use crate::moderation::file_access::{picture_route, video_route};
 use crate::moderation::invite::CreateSiteInvitation;
 use crate::moderation::lists::{ListAllAccounts, ListCases, ListModerationLog};
+use crate::moderation::migration::Migration;
 use crate::moderation::moderate::Moderate;
 use crate::moderation::report::SendReport;
 use crate::moderation::review::{ReviewAccount, ReviewPosts};
@@ -29,7 +29,7 @@ pub fn service() -> Service {
         .needs("accounts")
         .entity::<Desk>()
         .entity::<AccountList>()
-        .entity::<AttachmentBackfill>()
+        .entity::<Migration>()
         .on(|it: &AccountOpened| vec![(AccountListId::ONLY, AddAccounts { users: vec![it.user] })])
         .on(|it: &StandingChanged| {
             vec![(AccountListId::ONLY, NoteStanding { user: it.user, standing: it.standing })]

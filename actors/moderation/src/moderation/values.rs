@@ -16,25 +16,15 @@ pub struct DeskId(pub u8);
 #[derive(Copy, Ord, PartialOrd)]
 pub struct AccountListId(pub u8);
 
-/// Names the entity that tracks the backfill of attachments.
-#[data]
-#[derive(Copy, Ord, PartialOrd)]
-pub struct AttachmentBackfillId(pub u8);
-
 /// An invitation code: the time when it was made, and 64 random bits.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
 pub struct InvitationCode(pub Id);
 
-entity::key! { DeskId(u8) AccountListId(u8) AttachmentBackfillId(u8) InvitationCode(Id) }
+entity::key! { DeskId(u8) AccountListId(u8) InvitationCode(Id) }
 
 impl DeskId {
-    /// The only one.
-    pub const ONLY: Self = Self(0);
-}
-
-impl AttachmentBackfillId {
     /// The only one.
     pub const ONLY: Self = Self(0);
 }

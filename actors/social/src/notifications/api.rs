@@ -13,7 +13,7 @@ pub use crate::notifications::absent_actors::{
 };
 pub use crate::notifications::access::{MENTION, NamedUser, People, Sendable, sendable};
 pub use crate::notifications::address::{Address, Channel, TargetId};
-pub use crate::notifications::all_topic::{HasShardJoined, JoinAllTopic, NoteShardJoined};
+pub use crate::notifications::all_topic::JoinAllTopic;
 pub use crate::notifications::closing::{CeaseToSend, EmptyInbox, EndTopic, LeaveAll};
 pub use crate::notifications::compose::{Known, Message, compose};
 pub use crate::notifications::copies::{
@@ -181,11 +181,9 @@ contract! {
             4: GoOn -> (),
             #[frees_space]
             5: EndTopic -> (),
-            6: NoteShardJoined -> (),
         }
         queries {
             1: ReadTopic -> TopicView,
-            2: HasShardJoined -> bool,
         }
     }
 

@@ -61,7 +61,7 @@ mod views;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use all_topic::{JoinedShards, LeftAllTopic};
+pub use all_topic::LeftAllTopic;
 pub use channel::{NotificationEvent, NotificationsChannel};
 pub use copies::{QuotedComments, Unlisted, UnlistedItem};
 pub use device::Device;

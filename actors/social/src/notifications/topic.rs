@@ -4,7 +4,6 @@ use base::accounts::api::UserId;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
-use crate::notifications::all_topic::JoinedShards;
 use crate::notifications::api::{
     ANNOUNCEMENTS_KEPT, ANNOUNCEMENTS_MAX, AnnounceError, AnnouncementView, InboxId, Notice,
     Notify, ReadTopic, TopicId, TopicView, Topics, Withdraw,
@@ -33,7 +32,7 @@ pub struct Topic {
 
 impl Entity for Topic {
     type Kind = Topics;
-    type Tables = (Rows<Members>, Rows<Announcements>, Rows<JoinedShards>);
+    type Tables = (Rows<Members>, Rows<Announcements>);
 }
 
 /// The users.

@@ -5,7 +5,7 @@ use entity::{Answer, Caller, Context, Handle, Never, Operating, Stop, Table, dat
 
 use crate::polls::api::{PollId, PollView, Results, UnknownPollError};
 use crate::polls::poll::Poll;
-use crate::posts::api::{PostId, PostRef, Reader, Visibility};
+use crate::posts::api::{PostRef, Reader, Visibility};
 
 /// Most posts that a poll remembers. Readers of earlier ones lose it.
 pub const POSTS_MAX: usize = 16;
@@ -15,15 +15,6 @@ pub const POSTS_MAX: usize = 16;
 pub struct NoteAttached {
     /// Which post.
     pub to: PostRef,
-}
-
-/// Tells a poll of an earlier release its owner, and adds posts that show it. A repeat changes nothing.
-#[data]
-pub struct BackfillOrigin {
-    /// Who has opened it.
-    pub owner: UserId,
-    /// Posts of the owner, at most [`POSTS_MAX`].
-    pub posts: Vec<PostId>,
 }
 
 /// Asks whose the poll is, and which posts show it.
@@ -58,23 +49,6 @@ impl Handle<NoteAttached> for Poll {
         origin.posts.push(note.to);
         origin.posts.drain(..origin.posts.len().saturating_sub(POSTS_MAX));
         cx.put::<Origin>(&(), &origin);
-        Ok(())
-    }
-}
-
-impl Handle<BackfillOrigin> for Poll {
-    fn handle(&mut self, found: BackfillOrigin, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        // It was erased with its owner's account.
-        if self.choices.is_empty() {
-            return Ok(());
-        }
-
-        let mut posts = self.answer(ReadOrigin {}, cx)?.posts;
-        posts.extend(found.posts.into_iter().map(|post| PostRef { author: found.owner, post }));
-        posts.sort_unstable_by_key(|it| it.post);
-        posts.dedup();
-        posts.drain(..posts.len().saturating_sub(POSTS_MAX));
-        cx.put::<Origin>(&(), &PollOrigin { owner: Some(found.owner), posts });
         Ok(())
     }
 }

@@ -3,10 +3,9 @@
 use base::accounts::api::UserId;
 use entity::{Id, Time, contract, data};
 
-pub use crate::polls::access::{
-    BackfillOrigin, NoteAttached, POSTS_MAX, PollOrigin, ReadOrigin, check_attachable,
-};
+pub use crate::polls::access::{NoteAttached, POSTS_MAX, PollOrigin, ReadOrigin, check_attachable};
 pub use crate::polls::ending::{AnnounceEnd, ENDED_VOTERS_MAX, PollEnded};
+pub use crate::polls::migration::BackfillOrigin;
 use crate::polls::open_poll::OpenPoll;
 pub use crate::polls::poll_pages::{PagePolls, PageVotedPolls, PollsPage};
 pub use crate::polls::refusals::{OpenError, UnknownPollError, VoteError};

@@ -8,6 +8,7 @@
 //! - `channel`: live channel of a poll
 //! - `closing`: what becomes of the polls and votes of a deleted account
 //! - `suspension`: suspended accounts leave the counts
+//! - `migration`: commands of the steps that add rows after an upgrade
 //! - [`service`]: all of it, as a node takes it
 //! - `workload`: load with a check, for simulations
 
@@ -16,6 +17,7 @@ pub mod api;
 mod channel;
 mod closing;
 mod ending;
+mod migration;
 mod notices;
 pub mod open_poll;
 mod poll;

@@ -12,7 +12,6 @@ pub use crate::posts::access::{IsFollowed, IsFollowedBy, Reader, look_up, read_p
 pub(crate) use crate::posts::access::{blocked_answers, differing_readers, has_private};
 pub use crate::posts::attach::NewAttachment;
 pub use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
-pub use crate::posts::attachment_pages::{AttachmentsPage, PageAttachments, PostAttachments};
 pub use crate::posts::backfill::{MeasureGap, PostIds, PostIdsPage};
 pub use crate::posts::card::{PostCard, cards, current_cards};
 pub(crate) use crate::posts::card::{current_posts, look_up_for_feed};
@@ -22,11 +21,11 @@ pub use crate::posts::events::{
     PostRestored, PostTakenDown,
 };
 pub use crate::posts::followers::{FindFollowers, FollowerList};
-pub use crate::posts::index::{
-    AreLocksAnnounced, BucketId, FindAuthor, IndexPosts, IndexedPage, NoteAuthor, NoteIndexedSlots,
-    NoteLocksAnnounced, ReadIndexedSlots,
-};
+pub use crate::posts::index::{BucketId, FindAuthor, NoteAuthor};
 pub use crate::posts::lock::{SetLocked, SweepLock};
+pub use crate::posts::migration::{
+    AttachmentsPage, IndexPosts, IndexedPage, PageAttachments, PostAttachments, ReadIndexedSlots,
+};
 pub use crate::posts::new_post::{PublishWithCustom, mentioned};
 use crate::posts::old_layouts::PostViewV2;
 pub use crate::posts::pins::{Pin, Pinned, Unpin};
@@ -103,13 +102,11 @@ contract! {
         commands {
             #[frees_space]
             1: NoteAuthor -> (),
-            2: NoteIndexedSlots -> (),
-            3: NoteLocksAnnounced -> (),
+            // Command 2 is retired.
         }
         queries {
             1: FindAuthor -> PostRef | FindAuthorError,
             2: ReadIndexedSlots -> u32,
-            3: AreLocksAnnounced -> bool,
         }
     }
 

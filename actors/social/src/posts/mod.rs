@@ -8,7 +8,6 @@
 //! - `author`: one author, with its queries in `read` and its rows in `post`
 //! - `access`: who may read which post; `pages`: lists of what a reader may read
 //! - `attachment`: visibility of a post, and what is attached to it; `attach`: what authors attach; `file_uses`: its report
-//! - `attachment_pages`: the attachments of all posts, for the backfill after an upgrade
 //! - `edit`: edits and their history; `pins`: pinned posts
 //! - `followers`: list of followers; `index`: the author of each post
 //! - `backfill`: posts from before the author knew a follower; `closing`: removal of all posts
@@ -21,6 +20,7 @@
 //! - [`operations`] of `/v2/posts`, with [`new_post`]; [`tag_posts`], [`user_counts`]: further operations
 //! - `channel`: live channel of an author's posts
 //! - `suspension`: suspended accounts leave the counts; `lock`: locked accounts are private
+//! - `migration`: commands of the steps that add rows after an upgrade
 //! - [`service`]: service definition, with `settings`
 //! - `workload` and `audience_workload`: simulation workloads
 
@@ -28,7 +28,6 @@ mod access;
 pub mod api;
 pub mod attach;
 mod attachment;
-mod attachment_pages;
 #[cfg(feature = "simulated")]
 mod audience_workload;
 mod author;
@@ -42,6 +41,7 @@ mod file_uses;
 mod followers;
 mod index;
 mod lock;
+mod migration;
 pub mod new_post;
 mod notices;
 mod old_layouts;

@@ -66,7 +66,7 @@ impl Row {
 
 impl<'a> Scan<'a> {
     /// Rows of one read. Few, because those behind the last wanted one are of no use.
-    pub const ROWS_MAX: usize = 64;
+    const ROWS_MAX: usize = 64;
 
     /// Begins at a slot. Without the tag of a table, it reads heads.
     ///

@@ -5,7 +5,6 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use cluster::slots::{META, ShardId};
-use entity::Release;
 
 use crate::client::Client;
 
@@ -18,15 +17,11 @@ pub fn shards(client: &Client) -> Vec<ShardId> {
     hosted.filter(|(shard, it)| it.inbox.is_some() && *shard != META).map(|it| it.0).collect()
 }
 
-/// Runs a task for each activation of a shard on this node, once the shard writes the release `since`. It never returns.
+/// Runs a task for each activation of a shard on this node. It never returns.
 ///
 /// A task that fails is logged and retried. One that returns false is retried too, and the following shards wait for it.
-pub async fn on_activation<F, E>(
-    client: &Client,
-    name: &str,
-    since: Release,
-    task: impl Fn(ShardId) -> F,
-) where
+pub async fn on_activation<F, E>(client: &Client, name: &str, task: impl Fn(ShardId) -> F)
+where
     F: Future<Output = Result<bool, E>>,
     E: Display,
 {
@@ -34,8 +29,7 @@ pub async fn on_activation<F, E>(
     loop {
         client.router().peers().context().sleep(PERIOD).await;
         for (shard, hosted) in client.router().all_hosted() {
-            let is_whole = shard.0 < client.router().roster().cluster.shards;
-            if hosted.release < Some(since) || !is_whole {
+            if shard.0 >= client.router().roster().cluster.shards {
                 continue;
             }
             let Some(status) = hosted.executor().await else { continue };

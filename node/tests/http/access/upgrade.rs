@@ -1,6 +1,6 @@
 //! What the previous release did not record is added once the upgrade is finalized.
 //!
-//! Covers: `backfill`, `notifications`, `posts`.
+//! Covers: `migrations`, `posts`.
 
 use cluster::slots::META;
 use entity::Release;
@@ -8,7 +8,7 @@ use rig::{Rig, ask, quick};
 use serde_json::json;
 use testkit::until;
 
-use super::files::{becomes, does, three};
+use super::files::{becomes, does};
 
 /// Finalizes the upgrade, and waits until all shards write the new release.
 pub(crate) async fn finalize(rig: &Rig) {
@@ -31,16 +31,5 @@ async fn earlier_posts_of_a_locked_account_become_private() {
 
     finalize(&rig).await;
     becomes(&rig, None, &[format!("/v2/posts/{post}")], 404).await;
-    rig.stop().await;
-}
-
-#[tokio::test]
-async fn earlier_accounts_get_broadcasts_to_all() {
-    let rig = Rig::of_previous_release(&quick()).await;
-    three(&rig).await;
-
-    finalize(&rig).await;
-    let all = || ask("GET /v2/operator/notifications/topics/all/broadcasts").token(&rig.operator);
-    until("all accounts get broadcasts", async || rig.send(all()).await.json()["users"] == 3).await;
     rig.stop().await;
 }

@@ -1,11 +1,8 @@
 //! Reports, moderators and their actions, as users and operators use them.
 //!
-//! Covers: `accounts`, `backfill`.
+//! Covers: `accounts`.
 
-use actors::moderation::api::{AccountListId, RemoveAccount};
-use cluster::slots::ShardId;
-use rig::{Answer, Rig, User, ask, quick, rig};
-use runtime::calls::call;
+use rig::{Answer, Rig, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
 
@@ -330,27 +327,4 @@ async fn suspended_accounts_cannot_log_in() {
 
     done(&rig, &mia.token, ACTIONS, &action("unsuspend", &account)).await;
     done(&rig, "", "POST /v2/sessions", &log_in).await;
-}
-
-#[tokio::test]
-async fn backfill_lists_accounts_that_no_event_has_announced() {
-    let rig = rig().await;
-    let mut users = Vec::new();
-    for number in 0..30 {
-        let user = rig.register(&format!("user_{number}")).await;
-        publish(&rig, &user, json!({ "body": "Rows of other kinds." })).await;
-        users.insert(0, user.id);
-    }
-    let (all, field) = ("/v2/moderation/accounts?", "/user");
-    lists(&rig, all, field, &json!(users)).await;
-    // As after an upgrade: the accounts are stored, and the list is empty.
-    for user in &users {
-        let remove = RemoveAccount { user: user.parse().expect("an id") };
-        assert_eq!(call(&rig.client, &AccountListId::ONLY, &remove).await, Ok(Ok(())));
-    }
-
-    for shard in 0..quick().shards {
-        migrations::list_accounts(&rig.client, ShardId(shard)).await.expect("this node leads it");
-    }
-    lists(&rig, all, field, &json!(users)).await;
 }

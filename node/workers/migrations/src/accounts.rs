@@ -1,35 +1,41 @@
-//! Backfill of the list of accounts. Events keep it up to date, but none announces an account of an earlier release again.
+//! Accounts: what events do for new ones, and none will do for those of earlier releases.
 
-use base::accounts::Account;
-use base::accounts::api::{Accounts, UserId};
-use cluster::slots::ShardId;
-use entity::{Data, Kind};
+use base::accounts::api::{Accounts, AnnounceLock, UserId};
+use base::accounts::{Account, NameRow};
+use cluster::request::Failure;
+use entity::Data;
+use futures::future::try_join_all;
 use moderation::moderation::api::{ADDED_ACCOUNTS_MAX, AccountListId, AddAccounts};
 use runtime::calls::call;
-use runtime::client::Client;
-use runtime::led::{Row, Scan, ScanError};
+use runtime::led::Row;
+use social::notifications::api::{JoinAllTopic, SubscriberId};
 
-/// Adds all accounts of a shard that this node leads to the list. A repeat changes nothing.
-///
-/// # Errors
-///
-/// [`ScanError`]; some accounts may have been added.
-pub async fn list_accounts(client: &Client, shard: ShardId) -> Result<(), ScanError> {
-    let (mut scan, mut users) =
-        (Scan::open(client, shard, &[Accounts::TAG], None, 0).await?, Vec::new());
-    while let Some(heads) = scan.read().await? {
-        users.extend(active(&heads));
-        let is_last = scan.slot().is_none() && !users.is_empty();
-        if is_last || users.len() + Scan::ROWS_MAX > ADDED_ACCOUNTS_MAX {
-            let add = AddAccounts { users: std::mem::take(&mut users) };
-            let Ok(()) = call(client, &AccountListId::ONLY, &add).await?;
-        }
+use crate::step::Batch;
+
+/// Adds accounts to the moderators' list.
+pub(crate) async fn list(Batch { client, rows, .. }: Batch<'_>) -> Result<(), Failure> {
+    for users in active(rows).chunks(ADDED_ACCOUNTS_MAX) {
+        let Ok(()) =
+            call(client, &AccountListId::ONLY, &AddAccounts { users: users.to_vec() }).await?;
     }
     Ok(())
 }
 
+/// Adds accounts to the topic `all`, which they have joined only if their app asked for it.
+pub(crate) async fn join_all_topic(Batch { client, rows, .. }: Batch<'_>) -> Result<(), Failure> {
+    let subscribers: Vec<_> = active(rows).into_iter().map(SubscriberId).collect();
+    try_join_all(subscribers.iter().map(|it| call(client, it, &JoinAllTopic {}))).await.map(drop)
+}
+
+/// Announces the locks in rows of names, so that the posts of these accounts are kept to their followers.
+pub(crate) async fn announce_locks(Batch { client, rows, .. }: Batch<'_>) -> Result<(), Failure> {
+    let locked = rows.iter().filter(|it| NameRow::decode(&it.value).is_ok_and(|it| it.is_locked));
+    let users: Vec<_> = locked.filter_map(Row::entity::<Accounts>).collect();
+    try_join_all(users.iter().map(|it| call(client, it, &AnnounceLock {}))).await.map(drop)
+}
+
 /// The accounts among some heads that have an owner.
-pub(crate) fn active(heads: &[Row]) -> impl Iterator<Item = UserId> {
+fn active(heads: &[Row]) -> Vec<UserId> {
     let is_active = |it: &&Row| matches!(Account::decode(&it.value), Ok(Account::Active { .. }));
-    heads.iter().filter(is_active).filter_map(Row::entity::<Accounts>)
+    heads.iter().filter(is_active).filter_map(Row::entity::<Accounts>).collect()
 }

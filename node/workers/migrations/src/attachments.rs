@@ -1,4 +1,4 @@
-//! Backfill of attachments: tells files and polls of earlier releases which posts and messages show them, and threads
+//! Tells files and polls of earlier releases which posts and messages show them, and threads
 //! which of their posts are not public.
 //!
 //! The shard reports new posts, messages and deletions itself, so one pass is enough. A use that is recorded after its
@@ -10,60 +10,28 @@ use base::accounts::api::{Accounts, UserId};
 use base::page::PageLimit;
 use chat::chat::api::{ConversationId, Conversations, MessageFiles, PageMessageFiles};
 use cluster::request::Failure;
-use cluster::slots::ShardId;
-use entity::Kind;
 use files::media::api::{BackfillUse, FileUse, LibraryId};
 use futures::future::try_join_all;
-use moderation::moderation::api::{
-    AreAttachmentsBackfilled, AttachmentBackfillId, NoteScanProgress, ReadScanProgress,
-    ScanProgress,
-};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
-use runtime::led::{Scan, ScanError};
 use social::polls::api::{BackfillOrigin, POSTS_MAX, PagePolls, PollId, PollsterId};
 use social::posts::api::{AuthorId, PageAttachments, PostAttachments, PostId};
 use social::reactions::api::Restrict;
 
-/// Records the attachments of all posts and messages of a shard that this node leads. It resumes at the slot where an
-/// earlier attempt, of any node, has stopped.
-///
-/// # Errors
-///
-/// [`ScanError`]; some attachments may have been recorded.
-pub(crate) async fn record_attachments(client: &Client, shard: ShardId) -> Result<(), ScanError> {
-    let backfill = AttachmentBackfillId::ONLY;
-    let Ok(progress) = ask(client, &backfill, &ReadScanProgress { shard: shard.0 }).await?;
-    let ScanProgress::NextSlot(mut noted) = progress else { return Ok(()) };
-    if ask(client, &backfill, &AreAttachmentsBackfilled {}).await? == Ok(true) {
-        return Ok(());
-    }
-    let note = |progress| {
-        // What a split has taken from under this scan, the new shard scans.
-        let roster = client.router().roster();
-        let shard_count = roster.cluster.shards + u32::from(roster.splitting().is_some());
-        NoteScanProgress { shard: shard.0, shard_count, progress }
-    };
+use crate::accounts;
+use crate::step::Batch;
 
-    let mut scan =
-        Scan::open(client, shard, &[Accounts::TAG, Conversations::TAG], None, noted).await?;
-    while let Some(heads) = scan.read().await? {
-        for head in &heads {
-            if let Some(user) = head.entity::<Accounts>() {
-                record_posts(client, user).await?;
-            } else if let Some(conversation) = head.entity::<Conversations>() {
-                record_messages(client, conversation).await?;
-            }
+/// Lists accounts, and records the attachments of their posts and of conversations.
+///
+/// Both are one step, because releases 3 and 4 listed the accounts of a shard before they noted any progress of this one.
+pub(crate) async fn record(batch: Batch<'_>) -> Result<(), Failure> {
+    accounts::list(batch).await?;
+    for head in batch.rows {
+        if let Some(user) = head.entity::<Accounts>() {
+            record_posts(batch.client, user).await?;
+        } else if let Some(conversation) = head.entity::<Conversations>() {
+            record_messages(batch.client, conversation).await?;
         }
-        if let Some(slot) = scan.slot().filter(|it| *it > noted && !heads.is_empty()) {
-            let Ok(()) = call(client, &backfill, &note(ScanProgress::NextSlot(slot))).await?;
-            noted = slot;
-        }
-    }
-    let Ok(()) = call(client, &backfill, &note(ScanProgress::Done)).await?;
-    let Ok(is_complete) = ask(client, &backfill, &AreAttachmentsBackfilled {}).await?;
-    if is_complete {
-        tracing::info!("attachment backfill complete");
     }
     Ok(())
 }

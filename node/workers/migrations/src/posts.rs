@@ -1,34 +1,24 @@
-//! Backfill of the index of posts, so that those of earlier releases are found by their id alone.
+//! Adds the posts of earlier releases to the index, so that they are found by their id alone.
 
 use base::accounts::api::{Accounts, UserId};
 use cluster::request::Failure;
-use cluster::slots::{SLOTS, ShardId};
-use entity::Kind;
+use cluster::slots::SLOTS;
 use futures::future::try_join_all;
 use runtime::calls::{ask, call};
 use runtime::client::Client;
-use runtime::led::{Row, Scan, ScanError};
-use social::posts::api::{AuthorId, BucketId, IndexPosts, NoteIndexedSlots, ReadIndexedSlots};
+use runtime::led::Row;
+use social::posts::api::{AuthorId, BucketId, IndexPosts, ReadIndexedSlots};
 
-/// Indexes all posts of a shard that this node leads. It resumes at the slot where an earlier attempt has stopped.
-pub(crate) async fn index_posts(client: &Client, shard: ShardId) -> Result<bool, ScanError> {
-    let Ok(noted) = ask(client, &BucketId::FIRST, &ReadIndexedSlots { shard: shard.0 }).await?;
-    let Some(mut noted) = u16::try_from(noted).ok().filter(|it| *it < SLOTS) else {
-        return Ok(true);
-    };
+use crate::step::Batch;
 
-    let mut scan = Scan::open(client, shard, &[Accounts::TAG], None, noted).await?;
-    while let Some(heads) = scan.read().await? {
-        let users: Vec<UserId> = heads.iter().filter_map(Row::entity::<Accounts>).collect();
-        try_join_all(users.into_iter().map(|user| index_author(client, AuthorId(user)))).await?;
-        let slot = scan.slot().unwrap_or(SLOTS);
-        if slot == SLOTS || (slot > noted && !heads.is_empty()) {
-            let progress = NoteIndexedSlots { shard: shard.0, below: slot.into() };
-            let Ok(()) = call(client, &BucketId::FIRST, &progress).await?;
-            noted = slot;
-        }
+/// Indexes the posts of accounts, unless release 4 has finished their shard.
+pub(crate) async fn index(Batch { client, shard, rows }: Batch<'_>) -> Result<(), Failure> {
+    let Ok(indexed) = ask(client, &BucketId(0), &ReadIndexedSlots { shard: shard.0 }).await?;
+    if indexed >= u32::from(SLOTS) {
+        return Ok(());
     }
-    Ok(true)
+    let users: Vec<UserId> = rows.iter().filter_map(Row::entity::<Accounts>).collect();
+    try_join_all(users.into_iter().map(|it| index_author(client, AuthorId(it)))).await.map(drop)
 }
 
 async fn index_author(client: &Client, author: AuthorId) -> Result<(), Failure> {

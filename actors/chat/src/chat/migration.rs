@@ -1,4 +1,4 @@
-//! The files of all messages of a conversation, page by page, for the backfill after an upgrade.
+//! Migration of older messages: their files, page by page.
 //!
 //! The query checks no membership: no route leads here.
 

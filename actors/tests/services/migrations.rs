@@ -1,4 +1,4 @@
-//! What the backfill after an upgrade asks of entities, and tells them.
+//! What the migrations after an upgrade ask of entities, and tell them.
 
 use actors::accounts::api::UserId;
 use actors::chat::api::{
@@ -6,8 +6,10 @@ use actors::chat::api::{
 };
 use actors::media::Uses;
 use actors::media::api::{
-    AddFile, BackfillUse, FileId, FileUse, FileUses, Libraries, LibraryId, ReadUses, USES_MAX,
+    AddFile, BackfillUse, FileAudience, FileId, FileUse, FileUses, Libraries, LibraryId, ReadUses,
+    USES_MAX,
 };
+use actors::moderation::api::{MigrationId, NoteScanProgress, ScanProgress, file_audience};
 use actors::polls::Origin;
 use actors::polls::api::{BackfillOrigin, ErasePoll, Open, PollId, PollOrigin, Polls, ReadOrigin};
 use actors::polls::open_poll::OpenPoll;
@@ -15,18 +17,53 @@ use actors::posts::api::{AuthorId, PageAttachments, PostId, PostRef, PublishPost
 use entity::{Address, Caller, Id, Key, Kind, Table};
 use serde_json::{from_value, json};
 
+use crate::feeds::{follow, user, world};
 use crate::world::World;
 
 const ANN: UserId = UserId(Id(1));
 const FILE: FileId = FileId(Id(2));
 const POLL: PollId = PollId(Id(3));
 
+/// Three accounts. [`ANN`] has [`FILE`], whose uses were never recorded.
+fn with_old_file() -> (World, LibraryId) {
+    let (mut world, library) = (world(0, 1..4), LibraryId(ANN));
+    let (name, content_type) = ("a".to_owned(), String::new());
+    world.call(&library, &AddFile { file: FILE, name, content_type, bytes: 1 }).expect("it is new");
+    world.remove_rows(&Address { kind: Libraries::TAG, key: library.to_bytes() }, &[Uses::TAG]);
+    (world, library)
+}
+
+#[test]
+fn an_old_file_is_open_until_the_step_is_complete_and_then_follows_its_post() {
+    let (mut world, library) = with_old_file();
+    follow(&mut world, 2, 1);
+    world.settle();
+    let publish =
+        json!({ "body": "?", "mentions": [], "visibility": "followers", "attachments": [] });
+    let post =
+        world.call(&AuthorId(ANN), &from_value::<PublishPost>(publish).unwrap()).unwrap().post;
+    let audiences = |world: &mut World| {
+        let callers = [2, 3].map(|it| Caller::Account(user(it).0));
+        callers.map(|it| world.operate(&it, |cx| file_audience(ANN, FILE, cx)).ok())
+    };
+    assert_eq!(audiences(&mut world), [Some(FileAudience::Untracked); 2]);
+
+    let found = BackfillUse { files: vec![FILE], by: FileUse::Post(post.0), is_public: false };
+    world.call(&library, &found).unwrap();
+    assert_eq!(
+        audiences(&mut world),
+        [Some(FileAudience::Untracked); 2],
+        "a public use may follow"
+    );
+
+    let done = NoteScanProgress { shard: 0, shard_count: 1, progress: ScanProgress::Done };
+    world.call(&MigrationId::ATTACHMENTS, &done).unwrap();
+    assert_eq!(audiences(&mut world), [Some(FileAudience::Readers), None]);
+}
+
 #[test]
 fn a_public_use_outlasts_any_number_of_others() {
-    let (mut world, library) = (World::new(0), LibraryId(ANN));
-    let (name, content_type) = ("a".to_owned(), String::new());
-    world.call(&library, &AddFile { file: FILE, name, content_type, bytes: 1 }).unwrap();
-    world.remove_rows(&Address { kind: Libraries::TAG, key: library.to_bytes() }, &[Uses::TAG]);
+    let (mut world, library) = with_old_file();
     let found = |post: usize| {
         let by = FileUse::Post(Id(post as u128));
         BackfillUse { files: vec![FILE], by, is_public: post == 0 || post == 2 * USES_MAX }

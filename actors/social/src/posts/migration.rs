@@ -1,14 +1,17 @@
-//! Author entity: the visibility, files and polls of posts, page by page, for the backfill after an upgrade. No route leads here.
+//! Migration of older posts, page by page: their visibility, files and polls, and their entries in the index. No route leads here.
 
 use base::page::page;
-use entity::{Answer, Context, Never, data};
+use base::suspension::is_suspended;
+use entity::{Answer, Context, Handle, Never, Table, data};
 use files::media::api::FileId;
 
 use crate::polls::api::PollId;
 use crate::posts::api::PostId;
 use crate::posts::author::{Archive, Author, CommentArchive};
 use crate::posts::file_uses::files;
+use crate::posts::index::{Bucket, note_author};
 use crate::posts::post::Post;
+use crate::posts::suspension::begin_sweeps;
 use crate::posts::take_down::TakenDown;
 
 /// Most posts examined for one page.
@@ -43,6 +46,61 @@ pub struct PostAttachments {
     pub polls: Vec<PollId>,
 }
 
+/// Adds a page of the author's posts to the index. A repeat changes nothing.
+#[data]
+pub struct IndexPosts {
+    /// The `next` of the page before.
+    pub after: Option<PostId>,
+}
+
+/// The end of a page that was added to the index.
+#[data]
+pub struct IndexedPage {
+    /// Where to go on, when there are more.
+    pub next: Option<PostId>,
+}
+
+/// Asks the first bucket below which slot the previous release has indexed the posts of a shard.
+#[data]
+pub struct ReadIndexedSlots {
+    /// Number of the shard.
+    pub shard: u32,
+}
+
+/// The answers to [`ReadIndexedSlots`]. Nothing writes them any more.
+pub(super) enum IndexedSlots {}
+
+impl Table for IndexedSlots {
+    const NAME: &'static str = "indexed_slots";
+    const TAG: u8 = 2;
+    type Key = u32;
+    type Row = u32;
+}
+
+impl Answer<ReadIndexedSlots> for Bucket {
+    fn answer(&self, read: ReadIndexedSlots, cx: &Context<'_, Self>) -> Result<u32, Never> {
+        Ok(cx.get::<IndexedSlots>(&read.shard).unwrap_or(0))
+    }
+}
+
+impl Handle<IndexPosts> for Author {
+    fn handle(
+        &mut self,
+        index: IndexPosts,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<IndexedPage, Never> {
+        // Earlier releases did not spread suspensions.
+        if index.after.is_none() && is_suspended(cx) {
+            begin_sweeps(cx);
+        }
+        let (rows, next) = stored_page(index.after, cx);
+        for (post, _) in rows {
+            note_author(post, Some(cx.key().0), cx);
+        }
+        Ok(IndexedPage { next })
+    }
+}
+
 impl Answer<PageAttachments> for Author {
     fn answer(
         &self,
@@ -63,7 +121,7 @@ impl Answer<PageAttachments> for Author {
 }
 
 /// A page of all posts, oldest first. It spans all tables, so that it misses no post that a moderator moves between them.
-pub(super) fn stored_page(
+fn stored_page(
     after: Option<PostId>,
     view: &Context<'_, Author>,
 ) -> (Vec<(PostId, Post)>, Option<PostId>) {

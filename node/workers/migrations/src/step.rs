@@ -1,0 +1,113 @@
+//! One step: the leader of each shard scans it once, and notes its progress by slot.
+
+use std::time::Duration;
+
+use cluster::meta::backups::RestoreStage;
+use cluster::request::Failure;
+use cluster::slots::ShardId;
+use entity::Release;
+use futures::future::BoxFuture;
+use moderation::moderation::api::{
+    IsMigrated, MigrationId, NoteScanProgress, ReadScanProgress, ScanProgress,
+};
+use runtime::calls::{ask, call};
+use runtime::client::Client;
+use runtime::led::{Row, Scan, ScanError};
+
+/// Interval between the rounds of a step in the background, and after a failure.
+pub(crate) const PERIOD: Duration = Duration::from_secs(5);
+
+type Migrated<'a> = BoxFuture<'a, Result<(), Failure>>;
+
+pub(crate) struct Step {
+    pub(crate) id: MigrationId,
+    /// For the log.
+    pub(crate) name: &'static str,
+    pub(crate) needs_finalization: bool,
+    pub(crate) work: Work,
+}
+
+pub(crate) enum Work {
+    /// Is given the heads of some kinds, or the rows of one of their tables, on every shard.
+    Scan(&'static [u16], Option<u8>, fn(Batch<'_>) -> Migrated<'_>),
+    /// Is done for the whole cluster, by the leader of the first shard.
+    Once(fn(&Client) -> Migrated<'_>),
+}
+
+/// The next rows of a scan. After a failure or a failover, some are given again.
+#[derive(Clone, Copy)]
+pub(crate) struct Batch<'a> {
+    pub(crate) client: &'a Client,
+    pub(crate) shard: ShardId,
+    pub(crate) rows: &'a [Row],
+}
+
+impl Step {
+    pub(crate) fn can_run_at(&self, release: Release) -> bool {
+        !self.needs_finalization || release.is_finalized()
+    }
+
+    /// Migrates the shards that this node leads, round after round, until the step is complete on all.
+    pub(crate) async fn run(&self, client: &Client, period: Duration) {
+        let (context, mut pause) = (client.router().peers().context(), period);
+        loop {
+            context.sleep(std::mem::replace(&mut pause, period)).await;
+            let roster = client.router().roster();
+            if !self.can_run_at(roster.release()) || roster.restore != RestoreStage::Done {
+                continue;
+            }
+            if ask(client, &self.id, &IsMigrated {}).await == Ok(Ok(true)) {
+                return;
+            }
+            // The new shard of a split waits until it has its rows.
+            for shard in (0..self.shard_count(roster.cluster.shards)).map(ShardId) {
+                let release = client.router().hosted(shard).and_then(|it| it.release);
+                if release.is_some_and(|it| self.can_run_at(it))
+                    && let Err(error) = self.migrate(client, shard).await
+                {
+                    tracing::info!(step = self.name, shard = shard.0, %error, "migration will be retried");
+                    pause = PERIOD;
+                }
+            }
+        }
+    }
+
+    /// How many of the shards have a part in the step.
+    fn shard_count(&self, shards: u32) -> u32 {
+        if matches!(self.work, Work::Once(_)) { 1 } else { shards }
+    }
+
+    async fn migrate(&self, client: &Client, shard: ShardId) -> Result<(), ScanError> {
+        let Ok(progress) = ask(client, &self.id, &ReadScanProgress { shard: shard.0 }).await?;
+        let ScanProgress::NextSlot(mut noted) = progress else { return Ok(()) };
+        let note = |progress| {
+            // What a split has taken from under this scan, the new shard scans.
+            let roster = client.router().roster();
+            let shards = roster.cluster.shards + u32::from(roster.splitting().is_some());
+            NoteScanProgress { shard: shard.0, shard_count: self.shard_count(shards), progress }
+        };
+
+        match self.work {
+            Work::Once(migrate) => migrate(client).await?,
+            Work::Scan(kinds, table, migrate) => {
+                let mut scan = Scan::open(client, shard, kinds, table, noted).await?;
+                while let Some(rows) = scan.read().await? {
+                    if rows.is_empty() {
+                        continue;
+                    }
+                    migrate(Batch { client, shard, rows: &rows }).await?;
+                    if let Some(slot) = scan.slot().filter(|it| *it > noted) {
+                        let next = note(ScanProgress::NextSlot(slot));
+                        let Ok(()) = call(client, &self.id, &next).await?;
+                        noted = slot;
+                    }
+                }
+            }
+        }
+        let Ok(()) = call(client, &self.id, &note(ScanProgress::Done)).await?;
+        if ask(client, &self.id, &IsMigrated {}).await? == Ok(true) {
+            tracing::info!(step = self.name, "migration complete");
+        }
+        Ok(())
+    }
+}
