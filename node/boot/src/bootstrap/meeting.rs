@@ -252,14 +252,8 @@ async fn ask_until_clear(
                 // Random, and no other founding has it.
                 let foundationdb =
                     me.foundationdb.as_ref().map(|_| founding.founders[0].disk.clone());
-                // A founder of the previous release knows no safe defaults.
-                let is_founded_safe =
-                    founding.founders.iter().all(|it| Release(it.release).is_finalized());
-                return Ok((
-                    number,
-                    Some(founding),
-                    ClusterFacts { foundationdb, is_founded_safe },
-                ));
+                let facts = ClusterFacts { foundationdb, is_founded_safe: true };
+                return Ok((number, Some(founding), facts));
             }
             Decision::Join(address) => {
                 let exists = || {
