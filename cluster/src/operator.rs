@@ -11,7 +11,7 @@ use entity::{Command, Id, Never, Permission, ProblemClass, Query, Time, data, re
 
 use crate::credentials::{FindLocked, ListLockedCredentials, Reseal};
 use crate::events::{EraseEvents, ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
-use crate::executor::{HandlerFault, TrackMessages};
+use crate::executor::HandlerFault;
 use crate::inspect::FindDeadLetters;
 use crate::slots::ShardId;
 use crate::stream::{Positions, ReadStream};
@@ -234,6 +234,39 @@ pub struct ShardState {
     pub shards: u32,
     /// Bytes that this activation has copied for a split.
     pub copied_bytes: u64,
+}
+
+/// Asks which messages to a key may still be in a shard.
+#[data]
+pub struct TrackMessages {
+    /// The encoded key of the receiver.
+    pub key: Vec<u8>,
+    /// The last answer of this shard. Envelopes that were sent since then are left out.
+    pub previous: Option<Tracked>,
+}
+
+impl Query for TrackMessages {
+    type Kind = Shards;
+    const TAG: u16 = 33;
+    type Reply = Tracked;
+    type Error = Never;
+}
+
+/// Where messages to a key may be.
+#[data]
+pub struct Tracked {
+    /// Receiver and number of the last envelope of each link that is still awaited.
+    pub(crate) envelopes: Vec<(ShardId, u64)>,
+    pub(crate) has_mailbox: bool,
+    /// The shard to ask next. None if this one has the key.
+    pub next: Option<ShardId>,
+}
+
+impl Tracked {
+    /// Whether the shard has handled the messages, or passed them on.
+    pub fn is_done(&self) -> bool {
+        self.envelopes.is_empty() && !self.has_mailbox
+    }
 }
 
 /// Adds up the next rows of entities, as far as they are of one slot.

@@ -84,5 +84,4 @@ pub use replica::Replica;
 pub use shard::Executor;
 pub(crate) use split::Routing;
 pub(crate) use stored::LinkIn;
-pub use tracking::{TrackMessages, Tracked};
 pub use workers::{DetachedRun, Finished, Workers};

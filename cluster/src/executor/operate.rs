@@ -14,7 +14,6 @@ use entity::{
 use super::inspect::find_dead_letters;
 use super::shard::Executor;
 use super::stored::{QuarantineState, decode};
-use super::tracking::TrackMessages;
 use super::view::{FetchedRows, Reader};
 use crate::credentials::{FindLocked, Reseal};
 use crate::envelope::{DeadLetter, Parcel};
@@ -31,6 +30,7 @@ use crate::operator::{
     DiscardPendingWork, ListDeadLetters, ListPendingWork, ListQuarantined, ManageEntityError,
     MeasureSlot, Measured, QUARANTINED_PAGE, QuarantineEntity, QuarantinedPage, QuarantinedView,
     ReadState, Redrive, Release, ReleaseError, ReportFault, ShardState, Shards, Tick,
+    TrackMessages,
 };
 use crate::request::{Failure, Request, Verb};
 use crate::slots::{SLOTS, ShardId};

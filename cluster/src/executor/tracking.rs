@@ -5,44 +5,9 @@
 
 use std::iter::successors;
 
-use entity::{Never, Query, data};
-
 use super::shard::Executor;
-use crate::operator::Shards;
+use crate::operator::{TrackMessages, Tracked};
 use crate::slots::{ShardId, Slot};
-
-/// Asks which messages to a key may still be in a shard.
-#[data]
-pub struct TrackMessages {
-    /// The encoded key of the receiver.
-    pub key: Vec<u8>,
-    /// The last answer of this shard. Envelopes that were sent since then are left out.
-    pub previous: Option<Tracked>,
-}
-
-impl Query for TrackMessages {
-    type Kind = Shards;
-    const TAG: u16 = 33;
-    type Reply = Tracked;
-    type Error = Never;
-}
-
-/// Where messages to a key may be.
-#[data]
-pub struct Tracked {
-    /// Receiver and number of the last envelope of each link that is still awaited.
-    envelopes: Vec<(ShardId, u64)>,
-    has_mailbox: bool,
-    /// The shard to ask next. None if this one has the key.
-    pub next: Option<ShardId>,
-}
-
-impl Tracked {
-    /// Whether the shard has handled the messages, or passed them on.
-    pub fn is_done(&self) -> bool {
-        self.envelopes.is_empty() && !self.has_mailbox
-    }
-}
 
 impl Executor {
     pub(super) fn track(&self, TrackMessages { key, previous }: TrackMessages) -> Tracked {

@@ -1,6 +1,6 @@
 //! A split loses no write and no stored reply, and keeps messages in order.
 
-use cluster::executor::TrackMessages;
+use cluster::operator::TrackMessages;
 use cluster::slots::Directory;
 
 use super::*;

@@ -26,7 +26,7 @@ use runtime::reads::CaughtUp;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::batcher::CommandBatcher;
-use crate::delivery::await_delivery;
+use crate::delivery::{ShardCount, await_delivery};
 use crate::idempotency::IdempotencyKey;
 use crate::idempotency_entity;
 use crate::in_place::{Begun, InPlace};
@@ -54,6 +54,7 @@ pub struct Driver {
     pub ports: Ports,
     /// Takes commands that only count.
     pub(crate) batcher: CommandBatcher,
+    shard_count: ShardCount,
     /// Checks drafts, if a part has set it.
     pub write_checker: Arc<OnceLock<WriteChecker>>,
 }
@@ -84,6 +85,7 @@ impl Driver {
             signer: Signer::of(secret),
             ports: ports.clone(),
             batcher: CommandBatcher::new(client.clone()),
+            shard_count: ShardCount::default(),
         }
     }
 
@@ -274,7 +276,8 @@ impl Driver {
                 Box::pin(self.check_write(&draft, &drive.caller, key, drive.deadline)).await?
             }
             Step::AskView(DELIVERY_VIEW, question) => {
-                Done::Viewed(Box::pin(await_delivery(self.client_for(drive), &question)).await)
+                let delivery = await_delivery(self.client_for(drive), &self.shard_count, &question);
+                Done::Viewed(Box::pin(delivery).await)
             }
             Step::AskView(view, question) => {
                 let (me, rpc) = (self.client.router().peers().me(), self.client.node().rpc());

@@ -2,6 +2,8 @@
 //!
 //! Covers: `reactions`.
 
+use entity::{Id, Time};
+use futures::future::join_all;
 use rig::{Answer, Rig, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
@@ -41,6 +43,20 @@ pub(crate) async fn becomes(rig: &Rig, user: &User, path: &str, (part, expected)
         matching(get(rig, user, path).await, |it| it.pointer(part) == Some(&expected))
     })
     .await;
+}
+
+/// A read that waited for a delivery in vain would get 503 after two seconds.
+#[tokio::test]
+async fn forged_ids_of_posts_are_unknown_without_a_wait() {
+    let rig = rig().await;
+    // A shard that exists, some that a split could have made, and some that no cluster has.
+    let shards = [0, 1_024, u32::MAX].into_iter().chain(1_000..1_016);
+    let ids = shards.map(|it| Id::of_record(Time(1), it, 0));
+    let lines: Vec<_> = ids.map(|it| format!("GET /v2/posts/{it}")).collect();
+    let answers = join_all(lines.iter().map(|it| rig.send(ask(it)))).await;
+    for (line, answer) in lines.iter().zip(answers) {
+        assert_eq!((answer.status, answer.code()), (404, "post_unknown".to_owned()), "{line}");
+    }
 }
 
 #[tokio::test]
