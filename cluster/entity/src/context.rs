@@ -21,7 +21,7 @@ use crate::{Caller, Command, Data, Event, Id, Key, MaybeNew, Release, Setting, T
 /// A row that is not in memory unwinds the handler; it runs again once the row is there. A limit of
 /// [`crate::limits`] that is reached unwinds it too, and refuses the command.
 pub struct Context<'a, E> {
-    pub(crate) transaction: Transaction<'a>,
+    transaction: Transaction<'a>,
     entity: PhantomData<fn(E)>,
 }
 

@@ -23,7 +23,7 @@ pub const STEPS_MAX: usize = 64;
 pub const ASKED_MAX: usize = 1_000;
 
 /// A request from outside that concerns more than one command to one entity.
-pub trait Operation: Form + MaybeNew + Clone + Send + Sync + 'static {
+pub trait Operation: Form + Clone + Send + Sync + 'static {
     /// Its response.
     type Reply: Form;
 

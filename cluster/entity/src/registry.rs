@@ -299,9 +299,6 @@ macro_rules! sets {
             ) -> Result<Outcome, NotInContract> {
                 $(if tag == $name::TAG {
                     let command = $name::decode(_body).or(Err(NotInContract))?;
-                    if const { <$name as MaybeNew>::IS_NEW } {
-                        _cx.transaction.assume_finalized();
-                    }
                     return Ok(encoded(_head.handle(command, _cx), _cx.release()));
                 })*
                 let _ = tag;
@@ -324,9 +321,6 @@ macro_rules! sets {
             ) -> Result<Outcome, NotInContract> {
                 $(if tag == $name::TAG {
                     let query = $name::decode(_body).or(Err(NotInContract))?;
-                    if const { <$name as MaybeNew>::IS_NEW } {
-                        _cx.transaction.assume_finalized();
-                    }
                     return Ok(encoded(_head.answer(query, _cx), _cx.release()));
                 })*
                 let _ = tag;

@@ -77,10 +77,10 @@ impl PartialOrd for Release {
     }
 }
 
-/// A command, query, event or operation, which `#[data(release = N)]` marks as new in this release of roost.
+/// A command, query or event, which `#[data(release = N)]` marks as new in this release of roost.
 ///
 /// Until the cluster is finalized, operations and routes refuse what is new with `cluster_not_finalized`, and handlers
-/// neither send nor publish it. So the handler of a new command or query always sees a finalized release.
+/// neither send nor publish it. So the handler of a new command always sees a finalized release.
 #[diagnostic::on_unimplemented(note = "write #[data] above `{Self}`")]
 pub trait MaybeNew {
     /// Whether the previous release lacks it.

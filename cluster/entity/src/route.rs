@@ -153,6 +153,7 @@ impl Route {
         };
         Self::new::<C, C::Reply>(method, path, C::Error::PROBLEMS.to_vec(), Box::new(run))
             .leading_to(C::Kind::TAG, C::Kind::NAME, of)
+            .marked_as::<C>()
     }
 
     /// A route that asks one query of one entity.
@@ -166,6 +167,7 @@ impl Route {
         };
         Self::new::<Q, Q::Reply>(Method::Get, path, Q::Error::PROBLEMS.to_vec(), Box::new(run))
             .leading_to(Q::Kind::TAG, Q::Kind::NAME, of)
+            .marked_as::<Q>()
     }
 
     /// A route to an operation. Parts of the path are fields of the operation.
@@ -193,15 +195,12 @@ impl Route {
         Self { form: ReplyForm::Content(of), ..route }
     }
 
-    fn new<F: Form + MaybeNew, R: Form>(
+    fn new<F: Form, R: Form>(
         method: Method,
         path: &'static str,
-        mut problems: Vec<ProblemClass>,
+        problems: Vec<ProblemClass>,
         run: Box<Run>,
     ) -> Self {
-        if F::IS_NEW && !problems.contains(&NOT_FINALIZED) {
-            problems.push(NOT_FINALIZED);
-        }
         Self {
             method,
             path,
@@ -220,13 +219,22 @@ impl Route {
             ignores_body: false,
             max_age_seconds: None,
             target: None,
-            is_new: F::IS_NEW,
+            is_new: false,
             run,
         }
     }
 
     fn leading_to(self, tag: u16, kind: &'static str, of: Of) -> Self {
         Self { target: Some((tag, kind, of)), ..self }
+    }
+
+    /// Refuses the route until the cluster is finalized, if its command or query is new.
+    fn marked_as<T: MaybeNew>(mut self) -> Self {
+        self.is_new = T::IS_NEW;
+        if T::IS_NEW && !self.problems.contains(&NOT_FINALIZED) {
+            self.problems.push(NOT_FINALIZED);
+        }
+        self
     }
 
     /// Opens the route to anyone.

@@ -228,7 +228,6 @@ pub struct WakeUp {
 pub struct Transaction<'a> {
     scope: &'a Scope<'a>,
     effects: &'a mut Effects,
-    release: Cell<Release>,
     /// Reads and bulk writes of single rows until the next one that is a yield point.
     accesses_left: Cell<u8>,
 }
@@ -236,7 +235,7 @@ pub struct Transaction<'a> {
 impl<'a> Transaction<'a> {
     /// Begins a run that notes in `effects` what it does.
     pub fn new(scope: &'a Scope<'a>, effects: &'a mut Effects) -> Self {
-        Self { scope, effects, release: Cell::new(scope.release), accesses_left: Cell::new(0) }
+        Self { scope, effects, accesses_left: Cell::new(0) }
     }
 
     pub(crate) fn key(&self) -> &[u8] {
@@ -253,12 +252,7 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn release(&self) -> Release {
-        self.release.get()
-    }
-
-    /// Runs as in a finalized cluster. A new command or query proves that, a moment before its shard may know it.
-    pub(crate) fn assume_finalized(&self) {
-        self.release.update(Release::finalized);
+        self.scope.release
     }
 
     pub(crate) fn settings(&self) -> &Settings {
@@ -278,7 +272,7 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn reborrow(&mut self) -> Transaction<'_> {
-        Transaction { release: self.release.clone(), ..Transaction::new(self.scope, self.effects) }
+        Transaction::new(self.scope, self.effects)
     }
 
     pub(crate) fn id(&mut self) -> Id {

@@ -9,8 +9,10 @@ use entity::service::registry;
 use entity::transaction::{Effects, Range, Read, Scope, State};
 use entity::{
     Caller, Command, Context, Data, Durability, Entity, Handle, Kind, Method, Never, Operating,
-    Release, Route, Service, Stop, Time, contract, data, event,
+    Operation, ProblemClass, Release, Route, Service, Stop, Time, contract, data, event,
 };
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 contract! {
     Doors(u64) "house.door" {
@@ -58,7 +60,23 @@ impl Handle<Open> for Door {
 
 impl Handle<Lock> for Door {
     fn handle(&mut self, _: Lock, cx: &mut Context<'_, Self>) -> Result<bool, Never> {
-        Ok(cx.reborrow().release().is_finalized())
+        Ok(cx.release().is_finalized())
+    }
+}
+
+/// An operation needs no `#[data]`.
+#[derive(Clone, Deserialize, JsonSchema, Serialize)]
+struct LockUp {}
+
+impl Operation for LockUp {
+    type Reply = bool;
+
+    fn problems() -> Vec<ProblemClass> {
+        vec![NOT_FINALIZED]
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        Ok(cx.call(&1, &Lock {})??)
     }
 }
 
@@ -103,11 +121,6 @@ fn handlers_skip_new_commands_and_events() {
 }
 
 #[test]
-fn the_handler_of_a_new_command_sees_a_finalized_release() {
-    assert_eq!(run(Release::OLDEST, &Lock {}), (true, [0, 0, 0]));
-}
-
-#[test]
 fn an_operation_falls_back_without_a_step() {
     for (release, expected) in [(Release::OLDEST, Open::TAG), (Release::NEWEST, Lock::TAG)] {
         let mut cx = Operating::new(&Caller::Anyone, &[]).with_release(release);
@@ -121,7 +134,7 @@ fn an_operation_falls_back_without_a_step() {
 #[test]
 fn an_operation_without_a_fallback_and_a_new_route_are_refused() {
     let cx = || Operating::new(&Caller::Anyone, &[]).with_release(Release::OLDEST);
-    assert_eq!(cx().call(&1, &Lock {}), Err(Stop::Refused(not_finalized())));
+    assert_eq!(LockUp {}.run(&mut cx()), Err(Stop::Refused(not_finalized())));
 
     let route = Route::command::<Lock>(Method::Post, "/lock", Of::Caller);
     assert_eq!(route.problems, [NOT_FINALIZED]);

@@ -3,10 +3,12 @@
 //! Bytes and long polls are no routes but adapters of the gateway.
 
 use base::accounts::api::AccountClosed;
+use entity::operation::{NO_ACCOUNT, NOT_FINALIZED};
 use entity::route::Of;
 use entity::search::Searchable;
 use entity::{
-    Command, Method, Operating, Operation, ProblemClass, Query, Refusal, Route, Service, Stop,
+    Command, MaybeNew, Method, Operating, Operation, ProblemClass, Query, Refusal, Route, Service,
+    Stop,
 };
 use files::objects::api::BlobsHeld;
 
@@ -118,7 +120,8 @@ macro_rules! through_share {
             type Reply = $reply;
 
             fn problems() -> Vec<ProblemClass> {
-                [DriveError::PROBLEMS, &[entity::operation::NO_ACCOUNT]].concat()
+                let new = Self::IS_NEW.then_some(NOT_FINALIZED);
+                [DriveError::PROBLEMS, &[NO_ACCOUNT], new.as_slice()].concat()
             }
 
             fn run(&self, cx: &mut Operating<'_>) -> Result<$reply, Stop> {

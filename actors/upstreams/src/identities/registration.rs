@@ -11,9 +11,7 @@ use base::outcome::partly_done;
 use base::sagas::api::Saga;
 use entity::digest::sha256;
 use entity::route::INVALID_INPUT;
-use entity::{
-    MaybeNew, Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, Time,
-};
+use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -60,8 +58,6 @@ pub fn register_with<O: RegistrationMode>(services: &mut [Service]) {
 pub fn register_openly(services: &mut [Service]) {
     register_with::<Register>(services);
 }
-
-impl<O> MaybeNew for Registration<O> {}
 
 impl<O: RegistrationMode> Operation for Registration<O> {
     type Reply = O::Reply;

@@ -13,7 +13,7 @@ use crate::data::Flavor;
 /// Makes a type storable and transmittable: rkyv layout, JSON form, JSON schema, version.
 ///
 /// - `#[data]`: the type's first layout.
-/// - `#[data(release = 5)]`: a command, query, event or operation that is new in this release; see `MaybeNew`.
+/// - `#[data(release = 5)]`: a command, query or event that is new in this release; see `MaybeNew`.
 /// - `#[data(version = 2, release = 5, previous = PostV1)]`: a layout that is new in this release. `Upgrade<PostV1>`
 ///   converts from the one before, and back until the cluster is finalized.
 /// - `#[data(version = 2, previous = PostV1)]`: a later layout that the previous release has too. The one before is
