@@ -355,6 +355,16 @@ fn a_former_member_reports_what_she_could_read() {
 }
 
 #[test]
+fn a_report_of_an_unknown_message_is_refused_as_such_during_an_upgrade() {
+    let world = &mut world(0, 1..4);
+    let chat = create(world, "group");
+    world.finalized = entity::Release::OLDEST;
+    let subject = json!({ "message": { "conversation": chat, "seq": 9 } });
+    let report = json!({ "subject": subject, "reason": "abuse" });
+    assert_eq!(try_ask(world, INVITED, "POST /v2/reports", &report), Err((404, "subject_unknown")));
+}
+
+#[test]
 fn an_answer_in_a_thread_leaves_other_messages_unread() {
     let world = &mut world(0, 1..3);
     let chat = create(world, "group");

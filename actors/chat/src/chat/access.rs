@@ -44,7 +44,8 @@ pub struct DepartedUsers {
 
 /// Asks for the last message that the caller can read, or could read as a member of a group or channel. That is how
 /// far the caller can report messages.
-#[data(release = 5)]
+// Not marked as new: it stores nothing, so every leader that knows it may answer.
+#[data]
 pub struct FindLastReadable {}
 
 impl Conversation {

@@ -233,6 +233,7 @@ impl Outreach {
         let is_message = matches!(self, Self::Append(_) | Self::AppendWithCustom(_));
         let authors = is_message.then_some(UserId(cx.account()?)).into_iter().collect();
         let both = |cx: &mut Operating<'_>| {
+            cx.require::<ReachFollowers>()?;
             let author = Users::find(&authors, cx)?;
             let reach = ReachFollowers { outreach: self.clone(), admit: admit.clone() };
             Ok(cx.call(&conversation, &reach)??.map(|it| author.show(it, |_| false)))

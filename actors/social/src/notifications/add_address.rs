@@ -62,6 +62,7 @@ fn add_device(
     add: AddTarget,
     cx: &mut Operating<'_>,
 ) -> Result<TargetView, Stop> {
+    cx.require::<AddSessionDevice>()?;
     let SessionList { sessions } = cx.ask(&user, &ListSessions {})??;
     let own = sessions.iter().find(|it| it.session == session);
     let session_created_at = own.ok_or(VerifySessionError::Invalid)?.created_at;

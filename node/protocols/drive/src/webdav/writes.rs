@@ -9,6 +9,7 @@ use cluster::request::Failure;
 use drive::drive::api::{
     Change, ChangeGuarded, Changed, DeleteGuarded, DriveEntry, DriveError, DrivePath, Expected,
 };
+use entity::operation::NOT_FINALIZED;
 use entity::{Problem, ProblemClass, Refusal, Time};
 use futures::{StreamExt, TryStreamExt, stream};
 use gateway::problem::{UNSUPPORTED_MEDIA_TYPE, after_change};
@@ -90,16 +91,17 @@ impl Dav {
         if self.entry()?.file.is_none() {
             self.depth(&["infinity"])?;
         }
-        match self.change(Change::Delete).await {
-            Err(it) if it.class == Failure::StorageFull.class() => {}
+        let full = match self.change(Change::Delete).await {
+            Err(it) if it.class == Failure::StorageFull.class() => it,
             deleted => return deleted.map(written),
-        }
+        };
         let Self { session, path, expected, tokens, .. } = &self;
         let (path, expected, tokens) = (path.clone(), expected.clone(), tokens.clone());
         session
             .call(&DeleteGuarded { share: session.share, path, expected, tokens })
             .await
             .map(written)
+            .map_err(|it| if it.class == NOT_FINALIZED { full } else { it })
     }
 
     pub(super) async fn transfer(mut self) -> Result<Response, Problem> {
