@@ -108,8 +108,11 @@ fn every_account_is_in_the_topic_all_until_it_leaves() {
         |world: &mut World| tell(world, 1, "GET /v2/me/notifications/topics")["items"].take();
     for opened_under in [Release(4), Release::NEWEST] {
         let mut world = with_ann(opened_under);
-        world.finalized = Release::NEWEST;
         if opened_under != Release::NEWEST {
+            // This stores nothing that the previous release would not erase.
+            tell(&mut world, 1, "DELETE /v2/me/notifications/topics/all");
+            world.settle();
+            world.finalized = Release::NEWEST;
             backfill(&mut world);
         }
         broadcast(&mut world, "one");

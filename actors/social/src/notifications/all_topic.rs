@@ -4,12 +4,17 @@
 
 use entity::{Context, Handle, Never, Table, data};
 
-use crate::notifications::api::{Join, TopicName};
-use crate::notifications::subscriber::Subscriber;
+use crate::notifications::api::{Join, Leave, TopicName};
+use crate::notifications::subscriber::{JoinedTopics, Subscriber};
 
 /// Adds an account to the topic `all`, unless it has left it. A repeat changes nothing.
 #[data(release = 5)]
 pub struct JoinAllTopic {}
+
+/// A subscriber tells itself that its user has left the topic `all`. Until the cluster is finalized that is not stored,
+/// because not every leader would erase it.
+#[data(release = 5)]
+pub struct NoteLeftAllTopic {}
 
 /// Has a row if the user has left the topic `all`.
 pub enum LeftAllTopic {}
@@ -37,6 +42,17 @@ impl Handle<JoinAllTopic> for Subscriber {
     fn handle(&mut self, _: JoinAllTopic, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         if is_in_all_topic(cx) {
             cx.send(&TopicName::all().topic(), &Join { user: cx.key().0 });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<NoteLeftAllTopic> for Subscriber {
+    fn handle(&mut self, _: NoteLeftAllTopic, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        cx.put::<LeftAllTopic>(&(), &());
+        // A `JoinAllTopic` may have come first.
+        if cx.get::<JoinedTopics>(&TopicName::all()).is_none() {
+            cx.send(&TopicName::all().topic(), &Leave { user: cx.key().0 });
         }
         Ok(())
     }

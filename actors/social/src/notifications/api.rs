@@ -13,7 +13,7 @@ pub use crate::notifications::absent_actors::{
 };
 pub use crate::notifications::access::{MENTION, NamedUser, People, Sendable, sendable};
 pub use crate::notifications::address::{Address, Channel, TargetId};
-pub use crate::notifications::all_topic::JoinAllTopic;
+pub use crate::notifications::all_topic::{JoinAllTopic, NoteLeftAllTopic};
 pub use crate::notifications::closing::{CeaseToSend, EmptyInbox, EndTopic, LeaveAll};
 pub use crate::notifications::compose::{Known, Message, compose};
 pub use crate::notifications::copies::{
@@ -154,6 +154,8 @@ contract! {
             #[frees_space]
             5: LeaveAll -> (),
             6: JoinAllTopic -> (),
+            #[frees_space]
+            7: NoteLeftAllTopic -> (),
         }
         queries {
             1: ListAuthors -> AuthorList,

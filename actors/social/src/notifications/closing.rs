@@ -6,7 +6,7 @@ use entity::{Context, Handle, Never, data};
 
 use crate::notifications::all_topic::LeftAllTopic;
 use crate::notifications::api::{
-    AUTHORS_MAX, DropAll, IgnoreAuthor, Leave, LeaveTopic, SubscriberId, TOPICS_MAX, TopicName,
+    AUTHORS_MAX, DropAll, IgnoreAuthor, Leave, SubscriberId, TOPICS_MAX, TopicName,
 };
 use crate::notifications::copies::{UNLISTED_MAX, Unlisted};
 use crate::notifications::dispatcher::{Dispatcher, NotifiedCategories, Preferences};
@@ -117,7 +117,8 @@ impl Handle<LeaveAll> for Subscriber {
             self.handle(IgnoreAuthor { user }, cx)?;
         }
         for (topic, ()) in cx.scan_all::<JoinedTopics>(TOPICS_MAX) {
-            self.handle(LeaveTopic { topic }, cx)?;
+            cx.remove::<JoinedTopics>(&topic);
+            cx.send(&topic.topic(), &Leave { user: cx.key().0 });
         }
         cx.send(&TopicName::all().topic(), &Leave { user: cx.key().0 });
         if cx.get::<LeftAllTopic>(&()).is_some() {

@@ -7,11 +7,11 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::blocks::api::undo_if_blocked;
-use crate::notifications::all_topic::{LeftAllTopic, is_in_all_topic};
+use crate::notifications::all_topic::{LeftAllTopic, NoteLeftAllTopic, is_in_all_topic};
 use crate::notifications::api::{
     AUTHORS_MAX, AuthorError, AuthorList, HearAuthor, IgnoreAuthor, Join, JoinTopic, Leave,
-    LeaveTopic, ListAuthors, ListTopics, Subscribers, TOPICS_MAX, TopicError, TopicId, TopicList,
-    TopicName,
+    LeaveTopic, ListAuthors, ListTopics, SubscriberId, Subscribers, TOPICS_MAX, TopicError,
+    TopicId, TopicList, TopicName,
 };
 
 type Cx<'a> = Context<'a, Subscriber>;
@@ -91,10 +91,10 @@ impl Handle<JoinTopic> for Subscriber {
 impl Handle<LeaveTopic> for Subscriber {
     fn handle(&mut self, leave: LeaveTopic, cx: &mut Cx<'_>) -> Result<(), Never> {
         cx.remove::<JoinedTopics>(&leave.topic);
-        if leave.topic == TopicName::all() {
-            cx.put::<LeftAllTopic>(&(), &());
-        }
         let user = cx.key().0;
+        if leave.topic == TopicName::all() {
+            cx.send(&SubscriberId(user), &NoteLeftAllTopic {});
+        }
         cx.send(&leave.topic.topic(), &Leave { user });
         Ok(())
     }
