@@ -51,7 +51,7 @@ pub fn decide(me: &Presence, said: &[Said]) -> Decision {
     });
     if let Some((address, founding)) = founding {
         return match place(&founding.founders, me) {
-            Some(number) => Decision::Begin { number, founding: founding.clone() },
+            Some(number) => begin(me, number, founding.clone()),
             None => Decision::Wait(format!(
                 "the node at {address} founds a cluster that does not include this node"
             )),
@@ -106,7 +106,19 @@ fn found(me: &Presence, said: &[Said]) -> Decision {
     // The others join.
     founders.truncate(FOUNDERS_MAX);
     let founding = Founding { shards: me.shards, copies: me.copies, founders, restore: None };
-    Decision::Begin { number: 1, founding }
+    begin(me, 1, founding)
+}
+
+/// Takes part in a founding, unless its founders have different releases: they would not agree on the defaults.
+fn begin(me: &Presence, number: u32, founding: Founding) -> Decision {
+    if let Some(other) = founding.founders.iter().find(|it| it.release != me.release) {
+        return Decision::Wait(format!(
+            "the founder at {} has release {}, and this node {}: start all founders with the same \
+             version and empty data folders",
+            other.address, other.release, me.release
+        ));
+    }
+    Decision::Begin { number, founding }
 }
 
 #[cfg(test)]
@@ -186,6 +198,18 @@ mod tests {
         assert_eq!(decide(&node("b"), &heard), Decision::Begin { number: 2, founding: founding() });
         let wiped = Presence { disk: "another".to_owned(), ..node("c") };
         assert!(wait(decide(&wiped, &heard)).contains("does not include this node"));
+    }
+
+    #[test]
+    fn founders_of_different_releases_wait() {
+        let [a, b, _] = all();
+        let newer = Presence { release: 2, ..node("c") };
+        let why = wait(decide(&node("a"), &said([a, b.clone(), Some(newer.clone())])));
+        assert!(why.starts_with("the founder at c has release 2, and this node 1"), "{why}");
+
+        let first = Presence { stage: Stage::Founding(founding()), ..node("a") };
+        let why = wait(decide(&newer, &said([Some(first), b, None])));
+        assert!(why.starts_with("the founder at a has release 1, and this node 2"), "{why}");
     }
 
     #[test]
