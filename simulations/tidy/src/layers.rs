@@ -11,7 +11,8 @@ use crate::paths::{Path, paths};
 const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
 /// The crates that any plugin may use besides.
-const PLUGIN: &str = "actors/* boot client gateway node/libs/* job-runner blob-maintenance";
+const PLUGIN: &str =
+    "actors/* boot client gateway node/libs/* job-runner blob-maintenance key-migration";
 
 /// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
 /// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.

@@ -7,7 +7,9 @@
 use entity::{Id, Offset, Stream, Time, contract, data};
 
 use crate::accounts::api::Digest;
-pub use crate::api_keys::migration::{AdoptKeys, STORE_SECRET_PREFIX};
+pub use crate::api_keys::migration::{
+    AdoptKeys, Adopted, IsRevoked, ReadAdopted, STORE_SECRET_PREFIX,
+};
 pub use crate::api_keys::operations::CreateKey;
 pub use crate::api_keys::refusals::{ApiKeyError, KeyringError};
 pub use crate::api_keys::syntax::{
@@ -34,6 +36,8 @@ contract! {
             3: ReadScopedKeys -> ScopedKeys,
             4: ReadSigningSecret -> SigningSecret | ApiKeyError,
             6: ListClientKeys -> ClientKeyPage,
+            7: ReadAdopted -> Adopted,
+            8: IsRevoked -> bool,
         }
     }
 

@@ -12,7 +12,7 @@ use crate::api_keys::api::{
     ListClientKeys, NAME, ReadScopedKeys, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPED_KEYS_SHARED,
     SCOPES, SCOPES_BYTES_MAX, ScopedKey, ScopedKeys, SigningSecret, SweepKeys, are_scopes, is_name,
 };
-use crate::api_keys::migration::Revoked;
+use crate::api_keys::migration::{Complete, Owners, Revoked};
 
 /// The client keys that one [`SweepKeys`] reads.
 const SWEPT_KEYS_MAX: usize = 200;
@@ -35,6 +35,8 @@ impl Entity for Keyring {
         Rows<Creators>,
         Rows<ClientKeys>,
         Rows<Revoked>,
+        Rows<Owners>,
+        Rows<Complete>,
     );
 }
 

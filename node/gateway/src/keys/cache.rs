@@ -138,13 +138,14 @@ impl KeyCache {
     }
 
     async fn look_up(&self, secret: &str) -> Result<Option<ApiKey>, Failure> {
-        if !secret.starts_with(API_KEY_PREFIX) {
-            let Some(old) = self.old.get() else { return Ok(None) };
-            return old.find(secret).await;
+        if secret.starts_with(API_KEY_PREFIX) {
+            let find = FindApiKey(Digest(sha256(secret.as_bytes())));
+            if let Ok(key) = ask_recent(&self.client, [(KeyringId::ONLY, find)]).await?.remove(0) {
+                return Ok(Some(if key_id(secret).is_some() { key } else { key.into_scoped() }));
+            }
         }
-        let find = FindApiKey(Digest(sha256(secret.as_bytes())));
-        let found = ask_recent(&self.client, [(KeyringId::ONLY, find)]).await?.remove(0).ok();
-        Ok(if key_id(secret).is_some() { found } else { found.map(ApiKey::into_scoped) })
+        let Some(old) = self.old.get() else { return Ok(None) };
+        old.find(secret).await
     }
 
     async fn get(&self, id: Id) -> Result<ScopedKey, Problem> {

@@ -33,7 +33,7 @@ pub(super) struct ListedKey {
     /// Its permissions.
     scopes: Vec<String>,
     /// How it was created.
-    pub(super) kind: KeyKind,
+    kind: KeyKind,
     /// When it was created, if that is known.
     created_at: Option<Time>,
     /// The key that has created it, and with which it is revoked.

@@ -149,7 +149,7 @@ async fn revoke(invocation: Invocation, _: Nothing) -> Result<ListedKey, Problem
         Ok::<_, Problem>(keys.pop().filter(|it| it.id == id))
     };
     let mut key = find().await?;
-    if key.as_ref().is_none_or(|it| matches!(it.kind, KeyKind::StoreKey | KeyKind::CaptureKey))
+    if key.is_none()
         && let Some(old) = gateway.keys().old.get()
     {
         let removed = old.remove(id).await.map_err(|it| it.problem())?;

@@ -63,7 +63,7 @@ pub(crate) async fn admit(
             return Err(SCOPE_MISSING.because("This route needs a key with the scope `api`."));
         }
         check_scopes(&rule.scopes, |scope| key.has_scope(&format!("{API_SCOPE}:{scope}")))?;
-        let revocation = Revocation::of_key(request.gateway.keys(), &key, secret);
+        let revocation = Revocation::of_key(&request.gateway, &key, secret);
         return Ok((pass, Identity::Key(key), revocation));
     }
     // Tokens of roost have no dots.

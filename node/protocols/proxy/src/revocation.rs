@@ -10,11 +10,12 @@ use entity::{Problem, Refusal, Time};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use gateway::Gateway;
-use gateway::keys::{ApiKey, ApiKeyError, KeyCache, is_copied};
+use gateway::keys::{ApiKey, ApiKeyError, is_copied};
 use gateway::problem::{NOT_READY, TOKEN_EXPIRED};
 use http_body_util::{BodyStream, StreamBody};
 use http_cache::Body;
 use jwt::Claims;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 /// Interval at which a token, or a key that the node has no copy of, is verified again. The read cache answers.
@@ -32,8 +33,8 @@ pub(crate) struct Revocation(Option<BoxFuture<'static, Problem>>);
 
 impl Revocation {
     /// Comes when a key is revoked or expires.
-    pub(crate) fn of_key(keys: &KeyCache, key: &ApiKey, secret: &str) -> Self {
-        let (keys, secret) = (keys.clone(), secret.to_owned());
+    pub(crate) fn of_key(gateway: &Gateway, key: &ApiKey, secret: &str) -> Self {
+        let (keys, secret) = (gateway.keys().clone(), secret.to_owned());
         if is_copied(&secret) {
             let key = key.clone();
             let ended = async move {
@@ -41,14 +42,32 @@ impl Revocation {
             };
             return Self(Some(ended.boxed()));
         }
-        Self(Some(Box::pin(async move { refusal(|| keys.verify_client(&secret).boxed()).await })))
+        Self::in_task(gateway, async move { refusal(|| keys.verify_client(&secret).boxed()).await })
     }
 
     /// Comes when the session of a token ends, or its account is suspended or deleted.
     pub(crate) fn of_token(gateway: &Arc<Gateway>, token: &str) -> Self {
-        let (gateway, token) = (Arc::clone(gateway), token.to_owned());
+        let (own, token) = (Arc::clone(gateway), token.to_owned());
+        Self::in_task(gateway, async move {
+            refusal(|| own.authenticator.identify(&token, Trace::default()).boxed()).await
+        })
+    }
+
+    /// Verifies in a task, once the request has lasted for a period. A body is not polled while its client is slow, and a
+    /// lookup that is not polled holds up all who wait for the same answer of the read cache.
+    fn in_task(gateway: &Gateway, refused: impl Future<Output = Problem> + Send + 'static) -> Self {
+        let client = gateway.client.clone();
         Self(Some(Box::pin(async move {
-            refusal(|| gateway.authenticator.identify(&token, Trace::default()).boxed()).await
+            sleep(PERIOD).await;
+            let (mut sender, receiver) = oneshot::channel();
+            client.supervisor().spawn("proxy.revocations", async move {
+                tokio::select! {
+                    biased;
+                    () = sender.closed() => {}
+                    problem = refused => drop(sender.send(problem)),
+                }
+            });
+            receiver.await.unwrap_or_else(|_| unverified())
         })))
     }
 
@@ -86,15 +105,17 @@ impl Revocation {
 async fn refusal<'a, T>(verify: impl Fn() -> BoxFuture<'a, Result<T, Problem>>) -> Problem {
     let mut deadline = None;
     loop {
-        sleep(PERIOD).await;
         let until = *deadline.get_or_insert_with(|| Instant::now() + UNVERIFIED_MAX);
         match timeout_at(until, verify()).await {
             Ok(Ok(_)) => deadline = None,
             Ok(Err(problem)) if problem.class.status < 500 => return problem,
             Ok(Err(_)) if Instant::now() < until => {}
-            Ok(Err(_)) | Err(_) => {
-                return NOT_READY.because("The credentials cannot be verified now. Try again.");
-            }
+            Ok(Err(_)) | Err(_) => return unverified(),
         }
+        sleep(PERIOD).await;
     }
+}
+
+fn unverified() -> Problem {
+    NOT_READY.because("The credentials cannot be verified now. Try again.")
 }

@@ -13,6 +13,7 @@ const _: () = assert!(DECISION_TTL.as_secs() > IDEMPOTENCY_KEY_TTL.as_secs());
 pub fn plugin() -> Plugin {
     let about = "Shows and manages key-value stores and their access keys; imports and exports.";
     Plugin::new("redis")
+        .with(key_migration::plugin())
         .services(keys::services())
         .configure(|config, _, settings| {
             CommandMemoryMib::fit_budget(config.memory_mib.unwrap_or(u64::MAX), settings);

@@ -4,8 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use entity::{Id, Operating, Stop};
-use futures::FutureExt;
-use futures::future::{BoxFuture, Shared};
 use gateway::keys::{ApiKey, is_key};
 use gateway::limiter::Scope;
 use keys::stores::api::{AddStore, AddStoreError, CATALOG, STORE_DATA, Store, StoreName};
@@ -34,8 +32,8 @@ pub(crate) struct Grant {
     pub(crate) store: Arc<OpenStore>,
     /// The secret of its key; none on the open store.
     pub(crate) secret: Option<String>,
-    /// The id and the end of its key.
-    key: Option<(Id, Shared<BoxFuture<'static, ()>>)>,
+    /// The id of its key, and a channel that closes when that ends.
+    key: Option<(Id, watch::Receiver<()>)>,
     pub(crate) is_read_only: bool,
     changes: watch::Receiver<Option<Store>>,
     pub(crate) origin: Arc<Origin>,
@@ -54,9 +52,23 @@ pub(crate) async fn revoked(grant: &mut Option<Grant>) {
     store.backend.gateway.keys().note_use(*id);
     tokio::select! {
         biased;
-        () = ended.clone() => {}
+        _ = ended.changed() => {}
         () = deleted => {}
     }
+}
+
+/// Yields a channel that closes when a key ends. A task looks the key up for as long as the channel has a receiver: a
+/// lookup that a busy connection did not poll would hold up all who wait for the same answer of the read cache.
+fn watch_key(store: &OpenStore, key: ApiKey, secret: String) -> watch::Receiver<()> {
+    let (keys, (sender, receiver)) = (store.backend.gateway.keys().clone(), watch::channel(()));
+    store.backend.spawn("redis.keys", async move {
+        tokio::select! {
+            biased;
+            () = sender.closed() => {}
+            _ = keys.ended(&key, &secret) => {}
+        }
+    });
+    receiver
 }
 
 /// Whether a key may use a store as it may with this method of HTTP.
@@ -210,11 +222,8 @@ impl Connection {
         store.clients.with(|all| all.insert(self.id, client));
         let changes = store.backend.store.subscribe();
         let is_read_only = key.as_ref().is_some_and(|it| !opens(&it.0, "PUT", name));
-        let (keys, secret) =
-            (self.server.gateway.keys().clone(), key.as_ref().map(|it| it.1.to_owned()));
-        let key = key.zip(secret.clone()).map(|((key, _), secret)| {
-            (key.id, async move { drop(keys.ended(&key, &secret).await) }.boxed().shared())
-        });
+        let secret = key.as_ref().map(|it| it.1.to_owned());
+        let key = key.map(|(key, secret)| (key.id, watch_key(&store, key, secret.to_owned())));
         self.grant =
             Some(Grant { store, secret, key, is_read_only, changes, origin, command: None });
         self.socket.parser.is_authenticated = true;

@@ -1,10 +1,11 @@
 //! The keys that stores and the warehouse have made work, and can be revoked, before, during and after their move.
 //!
-//! Covers: `api_keys`, `keys`, `migrations`, `redis`, `stores`, `warehouse`.
+//! Covers: `api_keys`, `key-migration`, `keys`, `migrations`, `redis`, `stores`, `warehouse`.
 
-use actors::api_keys::api::{DeleteApiKey, KeyringId};
+use actors::api_keys::api::{AdoptKeys, DeleteApiKey, KeyringId, ReadAdopted};
 use actors::stores::api::{AddStoreKey, CATALOG, FindStore};
 use actors::warehouse::api::{ReadWarehouse, WarehouseId};
+use entity::Id;
 use entity::digest::sha256;
 use futures::poll;
 use migrations::move_keys;
@@ -43,6 +44,15 @@ async fn capture(rig: &Rig, secret: &str) -> String {
     outcome(&rig.send(ask("POST /batch/").json(body)).await)
 }
 
+/// Adds a key to the store `a`, and puts the keyring back to before the end of the move.
+async fn unmoved_key(rig: &Rig, label: &str) -> Key {
+    let key = store_key(rig, label, false).await;
+    let adopt = AdoptKeys { owner: Id::MIN, keys: Vec::new(), is_last: false };
+    reply(call(&rig.client, &KeyringId::ONLY, &adopt).await).expect("it is not refused");
+    until("it works", async || write(rig, &key).await == "ok").await;
+    key
+}
+
 /// How many keys the store and the warehouse hold.
 async fn held_count(rig: &Rig) -> usize {
     let store = reply(
@@ -61,13 +71,13 @@ async fn keys_keep_their_secrets_ids_and_rights_through_the_upgrade() {
     operate(rig, "POST /v2/stores", json!({ "store": "a" })).await;
     let view = reply(calls::ask(&rig.client, &WarehouseId::ONLY, &ReadWarehouse {}).await).unwrap();
     let mut settings = view.settings.unwrap();
-    settings.capture_keys = vec!["phc_one".to_owned(), "phc_two".to_owned()];
+    settings.capture_keys = vec!["roost_key_one".to_owned(), "roostkey_a_two".to_owned()];
     reply(call(&rig.client, &WarehouseId::ONLY, &settings).await).unwrap();
     operate(rig, "PUT warehouse", warehouse).await;
     let (writer, reader) = (store_key(rig, "1", false).await, store_key(rig, "2", true).await);
     let (early, plain) = (store_key(rig, "3", false).await, Key::plain(rig, &["all"]).await);
     let captured = async || {
-        let mut both = [capture(rig, "phc_one").await, capture(rig, "phc_two").await];
+        let mut both = [capture(rig, "roost_key_one").await, capture(rig, "roostkey_a_two").await];
         both.sort();
         both
     };
@@ -114,9 +124,12 @@ async fn keys_keep_their_secrets_ids_and_rights_through_the_upgrade() {
 async fn a_move_that_stops_at_any_call_loses_no_key_and_brings_none_back() {
     let (site, _) = Site::with(json!({})).await;
     let rig = &site.rig;
+    let read =
+        async || reply(calls::ask(&rig.client, &KeyringId::ONLY, &ReadAdopted(Id::MIN)).await);
+    until("the node's own move has ended", async || read().await.unwrap().is_complete).await;
     for waits in 0..12 {
-        let kept = store_key(rig, &format!("kept{waits}"), false).await;
-        let revoked = store_key(rig, &format!("revoked{waits}"), false).await;
+        let kept = unmoved_key(rig, &format!("kept{waits}")).await;
+        let revoked = unmoved_key(rig, &format!("revoked{waits}")).await;
         let mut clients = [site.client(&kept.secret).await, site.client(&revoked.secret).await];
         let (mut moving, mut is_done) = (Box::pin(move_keys(&rig.client)), false);
         for _ in 0..waits {
@@ -138,9 +151,14 @@ async fn a_move_that_stops_at_any_call_loses_no_key_and_brings_none_back() {
     }
 
     // A restore repeats a revocation in the keyring alone.
-    let restored = store_key(rig, "restored", false).await;
+    let restored = unmoved_key(rig, "restored").await;
     let delete = DeleteApiKey { id: restored.id.parse().unwrap() };
     reply(call(&rig.client, &KeyringId::ONLY, &delete).await).unwrap();
-    move_keys(&rig.client).await.unwrap();
     until("it is refused", async || write(rig, &restored).await == "token_invalid").await;
+    move_keys(&rig.client).await.unwrap();
+    assert_eq!(write(rig, &restored).await, "token_invalid");
+
+    // After the move, the list reads no store.
+    let unread = store_key(rig, "unread", false).await;
+    assert!(listed(rig).await.iter().all(|it| it["id"] != unread.id));
 }

@@ -8,6 +8,7 @@ pub fn plugin() -> Plugin {
     let about = "Shows and deploys functions, with their versions, secrets and calls.";
     Plugin::new("functions")
         .with(proxy::plugin())
+        .with(key_migration::plugin())
         .services(keys::services())
         .process(isolate::WORKER_ARGUMENT, isolate::serve)
         .part::<crate::FunctionsPart>()

@@ -2,12 +2,11 @@
 //! an earlier attempt of any node has stopped.
 //!
 //! - `step`: runs a step on the shards that this node leads, and records its progress
-//! - `accounts`, `attachments`, `credentials`, `keys`, `posts`: what the steps do
+//! - `accounts`, `attachments`, `credentials`, `posts`: what the steps do
 
 mod accounts;
 mod attachments;
 mod credentials;
-mod keys;
 mod posts;
 mod step;
 
@@ -21,10 +20,10 @@ use futures::FutureExt;
 use futures::future::{join, join_all};
 use gateway::Plugin;
 use gateway::part::Configured;
+pub use key_migration::move_keys;
 use moderation::moderation::api::MigrationId;
 use runtime::client::Client;
 
-pub use crate::keys::move_keys;
 use crate::step::{PERIOD, Step, Work};
 
 /// Interval between the rounds of a step that keeps the node from being ready.
@@ -78,13 +77,15 @@ static STEPS: [Step; 6] = [
 pub fn plugin() -> Plugin {
     let part = || {
         Configured::new(|node| {
-            keys::serve_old_keys(node);
             start(&node.gateway.client);
             Ok(())
         })
     };
     let services = moderation::services().chain(upstreams::services());
-    Plugin::new("migrations").services(services).part_with(move |_| Ok(part()))
+    Plugin::new("migrations")
+        .with(key_migration::plugin())
+        .services(services)
+        .part_with(move |_| Ok(part()))
 }
 
 /// Runs the steps on a node, until each is complete on all shards.

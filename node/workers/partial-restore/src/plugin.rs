@@ -8,6 +8,7 @@ pub fn plugin() -> Plugin {
     Plugin::new("partial-restore")
         .with(blob_maintenance::plugin())
         .after("backup")
+        .with(key_migration::plugin())
         .services(keys::services())
         .part::<crate::PartialRestore>()
         .verbs("backups", RestoreVerb::run)

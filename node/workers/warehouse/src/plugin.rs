@@ -8,6 +8,7 @@ use gateway::nouns::Noun;
 pub fn plugin() -> Plugin {
     Plugin::new("warehouse")
         .with(blob_maintenance::plugin())
+        .with(key_migration::plugin())
         .services(warehouse::services().chain(social::services()))
         .services([base::schedules::service()])
         .part::<crate::Warehouse>()
