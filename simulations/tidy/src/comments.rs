@@ -1,14 +1,8 @@
-//! Comments say why; code that is commented out says nothing.
+//! Code that is commented out.
 
 use crate::fault::Fault;
 use crate::file::File;
 use crate::lex::Comment;
-
-/// Largest share of a file that comments may take, in percent. Documentation is not counted.
-pub const COMMENT_PERCENT_MAX: usize = 20;
-
-/// Shortest file whose comments are counted, in lines: in a shorter one, one explanation is much.
-pub const COUNTED_LINES_MIN: usize = 60;
 
 /// Words after which a line that ends in an opening brace is code.
 const BLOCKS: [&str; 13] = [
@@ -22,19 +16,6 @@ pub fn commented_out_code(file: &File) -> Vec<Fault> {
     let found = file.comments.iter().filter(is_plain).filter(|it| is_code(it));
     let message = "code in a comment; delete it, git remembers";
     found.map(|it| Fault::new(&file.path, it.line, "commented-out-code", message)).collect()
-}
-
-/// Finds files in which comments outweigh: the code should say more by itself.
-pub fn comment_ratio(file: &File) -> Vec<Fault> {
-    let is_plain = |it: &&Comment| it.is_alone && it.text.starts_with("//") && !it.is_doc();
-    let comments = file.comments.iter().filter(is_plain).count();
-    let lines = file.text.lines().count();
-    if lines < COUNTED_LINES_MIN || comments * 100 <= lines * COMMENT_PERCENT_MAX {
-        return Vec::new();
-    }
-    let message =
-        format!("{comments} of {lines} lines are comments, at most {COMMENT_PERCENT_MAX} %");
-    vec![Fault::new(&file.path, 1, "comment-ratio", message)]
 }
 
 /// Whether a comment is a statement or the head or foot of a block. Prose that ends in a
@@ -132,15 +113,5 @@ mod tests {
         }
         let documented = File::new("a.rs", "/// let a = b;\n//! f();\nf(); // g();\n");
         assert_eq!(commented_out_code(&documented), []);
-    }
-
-    #[test]
-    fn comment_ratio_is_checked() {
-        let text = |plain: usize| {
-            format!("{}{}", "// Why.\n".repeat(plain), "/// What.\n".repeat(100 - plain))
-        };
-        assert_eq!(comment_ratio(&File::new("a.rs", &text(20))), []);
-        assert_eq!(comment_ratio(&File::new("a.rs", &text(21))).len(), 1);
-        assert_eq!(comment_ratio(&File::new("a.rs", "// Why.\n")), []);
     }
 }

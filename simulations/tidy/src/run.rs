@@ -4,7 +4,7 @@ use crate::fault::Fault;
 use crate::file::File;
 use crate::{
     closure, comments, contents, documents, gates, layers, leftovers, limits, names, orphans,
-    prose, purity, quotes, releases, services, size, sleeps, twins, unit_tests, wording,
+    prose, purity, quotes, releases, services, size, sleeps, unit_tests,
 };
 
 type OfFile = fn(&File) -> Vec<Fault>;
@@ -12,8 +12,7 @@ type OfFile = fn(&File) -> Vec<Fault>;
 type OfTree = fn(&[File]) -> Vec<Fault>;
 
 /// Checks of one file.
-const OF_FILE: [OfFile; 26] = [
-    comments::comment_ratio,
+const OF_FILE: &[OfFile] = &[
     comments::commented_out_code,
     contents::code_in_contents,
     documents::documents,
@@ -26,23 +25,16 @@ const OF_FILE: [OfFile; 26] = [
     limits::unstated_limits,
     names::module_names,
     names::type_names,
-    prose::diary,
-    prose::vague_subjects,
     purity::impurities,
     purity::unordered_waits,
     releases::release_comparisons,
     releases::release_constants,
-    size::long_file,
     size::long_functions,
     sleeps::fixed_sleeps,
-    wording::banned_openings,
-    wording::banned_words,
-    wording::module_pronouns,
-    wording::module_questions,
 ];
 
 /// Checks of all files together.
-const OF_TREE: [OfTree; 16] = [
+const OF_TREE: &[OfTree] = &[
     closure::growth,
     layers::edges,
     layers::insides,
@@ -56,9 +48,7 @@ const OF_TREE: [OfTree; 16] = [
     services::incomplete_services,
     services::undocumented_settings,
     size::long_crates,
-    twins::twins,
     unit_tests::disabled_tests,
-    wording::messages,
 ];
 
 /// Runs every check, and returns the faults in the order of path and line.

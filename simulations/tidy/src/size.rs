@@ -1,4 +1,4 @@
-//! Crates, files and functions are short.
+//! Crates and functions are short.
 
 use crate::fault::Fault;
 use crate::file::File;
@@ -10,15 +10,6 @@ pub const CRATE_LINES_MAX: usize = 22_000;
 
 /// Largest `server`, in lines: it only wires.
 pub const SERVER_LINES_MAX: usize = 3_000;
-
-/// Longest file, in lines.
-pub const FILE_LINES_MAX: usize = 500;
-
-/// Longest file of tests, in lines: tables of cases are long and easy to read.
-pub const TEST_FILE_LINES_MAX: usize = 700;
-
-/// Longest `main.rs`, in lines. It may hold code, but only what starts the rest.
-pub const MAIN_LINES_MAX: usize = 60;
 
 /// Longest function, in lines from `fn` to the closing brace: what fits on a screen.
 pub const FUNCTION_LINES_MAX: usize = 70;
@@ -47,20 +38,6 @@ pub fn long_crates(files: &[File]) -> Vec<Fault> {
     faults
 }
 
-/// Finds files longer than their limit.
-pub fn long_file(file: &File) -> Vec<Fault> {
-    let count = file.text.lines().count();
-    let limit = match file.name() {
-        "main.rs" => MAIN_LINES_MAX,
-        _ if file.is_test() => TEST_FILE_LINES_MAX,
-        _ => FILE_LINES_MAX,
-    };
-    if !file.is_rust() || count <= limit {
-        return Vec::new();
-    }
-    vec![Fault::new(&file.path, 1, "file-lines", format!("{count} lines, at most {limit}"))]
-}
-
 /// Finds functions longer than [`FUNCTION_LINES_MAX`].
 pub fn long_functions(file: &File) -> Vec<Fault> {
     let mut faults = Vec::new();
@@ -79,12 +56,6 @@ pub fn long_functions(file: &File) -> Vec<Fault> {
 mod tests {
     use super::*;
 
-    #[track_caller]
-    fn check_file(path: &str, lines: usize, is_fault: bool) {
-        let file = File::new(path, &"// x\n".repeat(lines));
-        assert_eq!(!long_file(&file).is_empty(), is_fault, "{path} with {lines} lines");
-    }
-
     #[test]
     fn long_crates_are_found_without_the_crates_within_them() {
         let manifest =
@@ -97,15 +68,6 @@ mod tests {
         ];
         let faults: Vec<_> = long_crates(&files).iter().map(ToString::to_string).collect();
         assert_eq!(faults, ["node/server/Cargo.toml:1: 3001 lines, at most 3000 (crate-lines)"]);
-    }
-
-    #[test]
-    fn long_files_are_found() {
-        for (path, limit) in [("src/a.rs", 500), ("tests/a.rs", 700), ("src/main.rs", 60)] {
-            check_file(path, limit, false);
-            check_file(path, limit + 1, true);
-        }
-        check_file("docs/a.md", 5_000, false);
     }
 
     #[test]

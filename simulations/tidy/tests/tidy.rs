@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use tidy::{exceptions, file, run, services};
+use tidy::{file, run, services};
 
 /// Fewest services that the checks must see: they would pass if they saw none.
 const SERVICES_MIN: usize = 24;
@@ -13,8 +13,6 @@ fn workspace_is_tidy() {
     let files = file::read(&root).expect("the workspace can be read");
     let folders = services::folders(&files);
     assert!(folders.len() >= SERVICES_MIN, "only these services were found: {folders:?}");
-    let list = files.iter().find(|it| it.path == exceptions::PATH).expect("the list is there");
-    let faults = exceptions::excuse(&list.text, run::run(&files));
-    let lines: Vec<String> = faults.iter().map(ToString::to_string).collect();
+    let lines: Vec<String> = run::run(&files).iter().map(ToString::to_string).collect();
     assert!(lines.is_empty(), "\n{}\n", lines.join("\n"));
 }
