@@ -140,7 +140,10 @@ fn golden(families: &[&Family]) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
     for line in text.lines() {
         let mut words = line.split(' ');
-        let (name, body) = (words.next().unwrap(), unhex(words.nth(1).unwrap()));
+        let (name, body) = (
+            words.next().unwrap(),
+            data_encoding::HEXLOWER.decode(words.nth(1).unwrap().as_bytes()).unwrap(),
+        );
         for (kind, family) in (0..).zip(families) {
             let entries = family.commands.iter().chain(&family.queries);
             let place = (0..).zip(entries).find(|(_, it)| it.name == name);
@@ -151,11 +154,6 @@ fn golden(families: &[&Family]) -> Vec<Vec<u8>> {
         }
     }
     found
-}
-
-fn unhex(text: &str) -> Vec<u8> {
-    let digits = |at: usize| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
-    (0..text.len() / 2).map(|at| digits(2 * at)).collect()
 }
 
 #[test]

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
+use data_encoding::HEXLOWER;
+
 /// Characters that show nothing, besides white space and control characters. Source: what Unicode calls
 /// `Default_Ignorable_Code_Point`, and format characters without a glyph; the blank pattern of Braille and the
 /// musical note without a head are called symbols and look like spaces.
@@ -79,24 +81,10 @@ pub use text_form as text;
 ///
 /// When the formatter fails.
 pub fn write_hex(bytes: &[u8], to: &mut fmt::Formatter<'_>) -> fmt::Result {
-    bytes.iter().try_for_each(|byte| write!(to, "{byte:02x}"))
+    HEXLOWER.encode_write(bytes, to)
 }
 
 /// Reads exactly `N` bytes from hexadecimal digits in lower case; `None` for any other text.
 pub fn read_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
-    let (pairs, []) = text.as_bytes().as_chunks::<2>() else { return None };
-    let bytes: Option<Vec<u8>> = pairs.iter().map(|[high, low]| byte(*high, *low)).collect();
-    bytes?.try_into().ok()
-}
-
-fn byte(high: u8, low: u8) -> Option<u8> {
-    Some(digit(high)? << 4 | digit(low)?)
-}
-
-fn digit(character: u8) -> Option<u8> {
-    match character {
-        b'0'..=b'9' => Some(character - b'0'),
-        b'a'..=b'f' => Some(character - b'a' + 10),
-        _ => None,
-    }
+    HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok()
 }

@@ -1,6 +1,6 @@
 //! Validation of web addresses that users enter.
 
-use std::fmt::Write;
+use percent_encoding::{percent_decode_str, percent_encode_byte};
 
 /// Longest address, in characters as people read it: an escape counts as the character that it is a part of. Browsers
 /// and proxies take so many for sure.
@@ -46,10 +46,7 @@ pub fn normalize(text: &str) -> Result<String, UrlError> {
         if character.is_ascii_alphanumeric() || PLAIN.contains(character) {
             address.push(character);
         } else {
-            let mut bytes = [0; 4];
-            for byte in character.encode_utf8(&mut bytes).bytes() {
-                write!(address, "%{byte:02X}").expect("a string takes any text");
-            }
+            address.extend(character.encode_utf8(&mut [0; 4]).bytes().map(percent_encode_byte));
         }
     }
     match chars(&address) {
@@ -60,18 +57,7 @@ pub fn normalize(text: &str) -> Result<String, UrlError> {
 
 /// Characters of an address that is escaped: as many as the text had that it was read from.
 fn chars(address: &str) -> usize {
-    let digit = |it: &u8| char::from(*it).to_digit(16);
-    let (mut bytes, mut rest) = (Vec::with_capacity(address.len()), address.as_bytes());
-    while let [first, behind @ ..] = rest {
-        let escape = behind.split_first_chunk().filter(|_| *first == b'%');
-        let escaped = escape.and_then(|([high, low], behind)| {
-            Some((u8::try_from(digit(high)? << 4 | digit(low)?).ok()?, behind))
-        });
-        let (byte, behind) = escaped.unwrap_or((*first, behind));
-        bytes.push(byte);
-        rest = behind;
-    }
-    String::from_utf8_lossy(&bytes).chars().count()
+    percent_decode_str(address).decode_utf8_lossy().chars().count()
 }
 
 /// Whether it is a host, perhaps with a port. Names and passwords do not belong into links: they hide where one goes.

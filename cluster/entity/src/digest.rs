@@ -12,8 +12,7 @@ pub fn sha256(bytes: &[u8]) -> [u8; DIGEST_BYTES] {
 
 /// Bytes as hexadecimal digits in lower case.
 pub fn hex(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|it| [it >> 4, it & 15]);
-    digits.map(|it| char::from_digit(it.into(), 16).expect("below 16")).collect()
+    data_encoding::HEXLOWER.encode(bytes)
 }
 
 /// Whether two digests are equal, in a time that does not tell where they differ.

@@ -8,7 +8,7 @@ use std::fmt;
 use std::time::{Duration, SystemTime};
 
 use cluster::transport::NodeId;
-use entity::digest::{DIGEST_BYTES, sha256};
+use entity::digest::{DIGEST_BYTES, hex, sha256};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ED25519,
@@ -159,9 +159,7 @@ fn authority_params(label: &str) -> Result<CertificateParams, IdentityError> {
 
 /// The cluster in names of nodes: its own may be too long, and is not to be seen on the network.
 fn label(cluster: &str) -> String {
-    sha256(cluster.as_bytes())[..10]
-        .iter()
-        .fold(String::new(), |label, byte| format!("{label}{byte:02x}"))
+    hex(&sha256(cluster.as_bytes())[..10])
 }
 
 /// The name of a node in its certificate.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use entity::Problem;
+use percent_encoding::percent_decode_str;
 
 use crate::problem::{DUPLICATE_PARAMETER, MALFORMED_QUERY};
 
@@ -26,29 +27,17 @@ pub fn parameters(query: &str) -> Result<BTreeMap<String, String>, Problem> {
 }
 
 fn decode(text: &str) -> Result<String, Problem> {
-    let malformed = || {
+    percent_decoded(text).ok_or_else(|| {
         MALFORMED_QUERY
             .because(format!("{text:?} in the query string is not percent-encoded UTF-8."))
-    };
-    let mut decoded = Vec::with_capacity(text.len());
-    let mut bytes = text.bytes();
-    while let Some(byte) = bytes.next() {
-        decoded.push(match byte {
-            b'+' => b' ',
-            b'%' => {
-                let high = bytes.next().and_then(digit).ok_or_else(malformed)?;
-                let low = bytes.next().and_then(digit).ok_or_else(malformed)?;
-                high << 4 | low
-            }
-            _ => byte,
-        });
-    }
-    String::from_utf8(decoded).ok().ok_or_else(malformed)
+    })
 }
 
-/// The value of a hexadecimal digit.
-fn digit(byte: u8) -> Option<u8> {
-    char::from(byte).to_digit(16).and_then(|it| u8::try_from(it).ok())
+/// Decodes a name or value of a form, where `+` is a space. `None` for a malformed escape, or bytes that are not UTF-8.
+pub fn percent_decoded(text: &str) -> Option<String> {
+    let is_escape = |it: &str| it.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    text.split('%').skip(1).all(is_escape).then_some(())?;
+    Some(percent_decode_str(&text.replace('+', " ")).decode_utf8().ok()?.into_owned())
 }
 
 #[cfg(test)]

@@ -251,8 +251,7 @@ fn x(at: Duration) -> f64 {
 
 /// An entity, for people: its kind, and its key without the zeros that it begins with.
 fn named(entity: &Address) -> String {
-    let key: Vec<String> = entity.key.iter().map(|byte| format!("{byte:02x}")).collect();
-    let key = key.concat();
+    let key = entity::digest::hex(&entity.key);
     let key = key.trim_start_matches('0');
     format!("{}:{}", entity.kind, if key.is_empty() { "0" } else { key })
 }

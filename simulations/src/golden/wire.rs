@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use data_encoding::HEXLOWER;
 use entity::Service;
 use entity::layout::Layout;
 use entity::service::registry;
@@ -73,7 +74,7 @@ fn read<'a>(line: &'a str, layouts: &BTreeMap<&str, Layout>) -> Result<Read<'a>,
     let layout = layouts.get(name).ok_or("the type is gone, and what was stored with it")?;
     let version = version.strip_prefix('v').and_then(|it| it.parse::<u16>().ok());
     let version = version.ok_or("it names no layout")?;
-    let bytes = unhex(bytes).ok_or("the bytes are not hexadecimal")?;
+    let bytes = HEXLOWER.decode(bytes.as_bytes()).or(Err("the bytes are not hexadecimal"))?;
     let shown = (layout.show)(&bytes).map_err(|error| format!("no longer readable ({error})"))?;
     if version == layout.version {
         let written = layout.encode(json).map_err(|error| format!("no longer taken ({error})"))?;
@@ -93,10 +94,4 @@ fn line(layout: &Layout, json: &str) -> Result<String, String> {
     let shown = (layout.show)(&bytes).map_err(|error| format!("{name}: {error}"))?;
     let bytes = entity::digest::hex(&bytes);
     Ok(format!("{name} v{} {bytes} {shown}", layout.version))
-}
-
-fn unhex(text: &str) -> Option<Vec<u8>> {
-    let digits = text.as_bytes().as_chunks::<2>();
-    let byte = |it: &[u8; 2]| u8::from_str_radix(std::str::from_utf8(it).ok()?, 16).ok();
-    digits.1.is_empty().then(|| digits.0.iter().map(byte).collect())?
 }

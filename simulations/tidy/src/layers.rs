@@ -106,7 +106,7 @@ const PURE: [&str; 6] = [
 ];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 25] = [
+const PURE_DEPENDENCIES: [&str; 26] = [
     "blake3",
     "bytes",
     "crc-fast",
@@ -121,6 +121,7 @@ const PURE_DEPENDENCIES: [&str; 25] = [
     "jiff",
     "lzf",
     "mlua",
+    "percent-encoding",
     "qrcodegen",
     "ring",
     "rkyv",

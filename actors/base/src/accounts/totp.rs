@@ -3,7 +3,10 @@
 use data_encoding::BASE32_NOPAD;
 use entity::{Time, data};
 use hmac::{Hmac, KeyInit, Mac};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use sha1::Sha1;
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
 /// Length of a key, in bytes. Source: RFC 4226, 4.
 pub const KEY_BYTES: usize = 20;
@@ -35,7 +38,7 @@ impl TotpKey {
 
     /// The `otpauth` URI that apps read from a QR code.
     pub(super) fn uri(&self, issuer: &str, account: &str) -> String {
-        let (issuer, key) = (percent_encoded(issuer), self.base32());
+        let (issuer, key) = (utf8_percent_encode(issuer, ESCAPED), self.base32());
         format!("otpauth://totp/{issuer}:{account}?secret={key}&issuer={issuer}")
     }
 }
@@ -43,12 +46,4 @@ impl TotpKey {
 /// The number of the time step that `time` is in.
 pub fn step(time: Time) -> u64 {
     time.micros() / 1_000_000 / STEP_SECONDS
-}
-
-fn percent_encoded(text: &str) -> String {
-    let encode = |byte: u8| match byte {
-        b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b'-' | b'.' => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    text.bytes().map(encode).collect()
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use data_encoding::HEXLOWER_PERMISSIVE;
 use entity::{Id, Key, Time, contract, data};
 
 use crate::page::PageLimit;
@@ -81,7 +82,7 @@ impl Key for ReceiptId {
 
 impl fmt::Display for ReceiptId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        HEXLOWER_PERMISSIVE.encode_write(&self.0, f)
     }
 }
 
@@ -93,9 +94,7 @@ impl FromStr for ReceiptId {
     type Err = NoReceiptId;
 
     fn from_str(text: &str) -> Result<Self, NoReceiptId> {
-        let (pairs, []) = text.as_bytes().as_chunks::<2>() else { return Err(NoReceiptId) };
-        let byte = |it: &[u8; 2]| u8::from_str_radix(std::str::from_utf8(it).ok()?, 16).ok();
-        pairs.iter().map(byte).collect::<Option<_>>().map(Self).ok_or(NoReceiptId)
+        HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map(Self).or(Err(NoReceiptId))
     }
 }
 

@@ -5,6 +5,7 @@
 
 use base::accounts::api::UserId;
 use entity::{Answer, Handle, Id, Table, data};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use social::notifications::api::{InboxId, Notice, Notify};
 
 use crate::drive::access::Scope;
@@ -233,13 +234,10 @@ fn notice(entry: EntryId, revision: RevisionId) -> Notice {
 
 /// The app's page of a path, or of the nearest folder above it that a notification can link to.
 fn page_of(path: &DrivePath) -> String {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.');
     let mut page = "/drive?path=".to_owned();
     for name in path.names() {
-        let encode = |it: u8| match it {
-            b'.' | b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => char::from(it).to_string(),
-            _ => format!("%{it:02X}"),
-        };
-        let encoded: String = name.bytes().map(encode).collect();
+        let encoded = utf8_percent_encode(name, ESCAPED).to_string();
         if page.len() + 1 + encoded.len() > NOTICE_LINK_BYTES_MAX {
             break;
         }

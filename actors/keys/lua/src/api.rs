@@ -1,6 +1,5 @@
 //! Contract of the interpreter.
 
-use std::fmt::Write;
 use std::rc::Rc;
 
 use resp::{Protocol, Reply};
@@ -118,10 +117,7 @@ pub fn load_library(
 
 /// The name of a script: its SHA-1 in small hexadecimal digits.
 pub fn sha1_hex(source: &[u8]) -> String {
-    Sha1::digest(source).iter().fold(String::with_capacity(40), |mut hex, byte| {
-        write!(hex, "{byte:02x}").expect("a string takes all text");
-        hex
-    })
+    data_encoding::HEXLOWER.encode(&Sha1::digest(source))
 }
 
 fn evaluate(vm: &mut Machine<'_>, run: Run<'_>) -> Outcome<Value> {

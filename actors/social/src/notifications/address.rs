@@ -215,23 +215,5 @@ fn check_phone(number: &str) -> Result<(), TargetError> {
 
 /// Reads base64url. Padding may be missing, as browsers leave it out.
 fn base64url(text: &str) -> Option<Vec<u8>> {
-    let digit = |it: u8| match it {
-        b'A'..=b'Z' => Some(it - b'A'),
-        b'a'..=b'z' => Some(it - b'a' + 26),
-        b'0'..=b'9' => Some(it - b'0' + 52),
-        b'-' => Some(62),
-        b'_' => Some(63),
-        _ => None,
-    };
-    let (mut bytes, mut bits, mut count) = (Vec::new(), 0_u32, 0_u32);
-    for character in text.trim_end_matches('=').bytes() {
-        bits = bits << 6 | u32::from(digit(character)?);
-        count += 6;
-        if count >= 8 {
-            count -= 8;
-            bytes.push(u8::try_from(bits >> count & 0xFF).expect("8 bits"));
-        }
-    }
-    // What is left over belongs to no byte.
-    (count < 6 && bits & ((1 << count) - 1) == 0).then_some(bytes)
+    data_encoding::BASE64URL_NOPAD.decode(text.trim_end_matches('=').as_bytes()).ok()
 }

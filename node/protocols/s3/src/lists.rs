@@ -4,6 +4,7 @@ use files::objects::api::{
     KEY_BYTES_MAX, LISTED_MAX, ListObjects, ListUploads, ListVersions, ListedObject, ListedVersion,
     ObjectList as Page, PageVersions, StorageId, VersionName,
 };
+use gateway::query::percent_decoded;
 use s3s::dto::{
     CommonPrefix, CommonPrefixList, DeleteMarkerEntry, ListMultipartUploadsInput,
     ListMultipartUploadsOutput, ListObjectVersionsInput, ListObjectVersionsOutput,
@@ -16,7 +17,7 @@ use crate::access::owner;
 use crate::backend::Backend;
 use crate::checksums::algorithm_of;
 use crate::errors::failed;
-use crate::text::{Encoding, decode, encode, etag, read_version, timestamp, write_version};
+use crate::text::{Encoding, encode, etag, read_version, timestamp, write_version};
 
 /// The only storage class.
 const STANDARD: &str = "STANDARD";
@@ -108,7 +109,8 @@ impl Backend {
         let (owner, input) = (owner(&request)?, request.input);
         let encoding = Encoding::of(input.encoding_type.as_ref())?;
         let limit = limit(input.max_keys)?;
-        let token = input.continuation_token.as_deref().filter(|it| !it.is_empty()).map(decode);
+        let token =
+            input.continuation_token.as_deref().filter(|it| !it.is_empty()).map(percent_decoded);
         let token = token.map(|it| {
             it.ok_or_else(|| s3_error!(InvalidArgument, "The continuation token is incorrect"))
         });

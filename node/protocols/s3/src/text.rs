@@ -1,10 +1,11 @@
 //! Texts of the protocol: versions, times, URL encoding.
 
-use std::fmt::Write;
 use std::time::{Duration, SystemTime};
 
 use entity::Time;
 use files::objects::api::{UploadId, VersionName};
+use gateway::query::percent_decoded;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use s3s::dto::{ETag, EncodingType, Timestamp, TimestampFormat};
 use s3s::{S3Result, s3_error};
 
@@ -103,39 +104,16 @@ impl Encoding {
 
 /// Encodes a text as in a URL. Slashes stay.
 pub fn encode(text: &str) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-_.~/".contains(&byte) {
-            encoded.push(char::from(byte));
-        } else {
-            write!(encoded, "%{byte:02X}").expect("a string takes any text");
-        }
-    }
-    encoded
-}
-
-/// Reads what [`encode`] wrote, and forms, where a plus sign is a space.
-pub fn decode(text: &str) -> Option<String> {
-    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.bytes());
-    while let Some(byte) = rest.next() {
-        let decoded = match byte {
-            b'%' => {
-                let digits = [rest.next()?, rest.next()?];
-                u8::from_str_radix(std::str::from_utf8(&digits).ok()?, 16).ok()?
-            }
-            b'+' => b' ',
-            other => other,
-        };
-        bytes.push(decoded);
-    }
-    String::from_utf8(bytes).ok()
+    const ESCAPED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'/');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 /// Reads the names and values of a query.
 pub fn read_query(query: &str) -> Option<Vec<(String, String)>> {
     let pair = |field: &str| {
         let (name, value) = field.split_once('=').unwrap_or((field, ""));
-        decode(name).zip(decode(value))
+        percent_decoded(name).zip(percent_decoded(value))
     };
     query.split('&').filter(|it| !it.is_empty()).map(pair).collect()
 }

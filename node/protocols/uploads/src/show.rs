@@ -1,6 +1,5 @@
 //! `GET /media/{owner}/{file}/{size}`: the bytes of a file, for callers who may fetch it.
 
-use std::fmt::Write;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -25,6 +24,7 @@ use gateway::problem::{INTERNAL, NOT_FOUND, SIGNATURE_INVALID, respond};
 use gateway::signer::Signer;
 use image_sizes::Output;
 use moderation::moderation::api::file_audience;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use proxy::LocalOnly;
 use tokio::time::Instant;
 
@@ -290,15 +290,9 @@ fn description(located: &Located) -> HeaderMap {
 
 /// How a browser shows a file, and under which name it saves it. Source: RFC 6266, RFC 8187.
 pub fn disposition(how: &str, name: &str) -> String {
-    let mut text = format!("{how}; filename*=UTF-8''");
-    for byte in name.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            text.push(char::from(byte));
-        } else {
-            write!(text, "%{byte:02X}").expect("memory takes all");
-        }
-    }
-    text
+    const ESCAPED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    format!("{how}; filename*=UTF-8''{}", utf8_percent_encode(name, ESCAPED))
 }
 
 #[cfg(test)]

@@ -189,7 +189,8 @@ mod signed {
 }
 
 mod text {
-    use s3::text::{decode, encode, header_bytes, header_text};
+    use gateway::query::percent_decoded;
+    use s3::text::{encode, header_bytes, header_text};
 
     #[test]
     fn headers_come_back_byte_for_byte() {
@@ -202,11 +203,11 @@ mod text {
     #[test]
     fn texts_come_back_from_urls() {
         for text in ["a b+c/d", "한글", "a\u{1}b%", ""] {
-            assert_eq!(decode(&encode(text)).as_deref(), Some(text));
+            assert_eq!(percent_decoded(&encode(text)).as_deref(), Some(text));
         }
         assert_eq!(encode("a b+c/d"), "a%20b%2Bc/d");
         for text in ["%", "%1", "%zz", "%ff"] {
-            assert_eq!(decode(text), None, "{text}");
+            assert_eq!(percent_decoded(text), None, "{text}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! HTTP messages to and from a function. Headers are UTF-8, as on Workers; other bytes are read as Latin-1.
+//! HTTP messages to and from a function. Headers are UTF-8, as on Workers.
 
 use std::io;
 
@@ -108,10 +108,7 @@ fn outgoing(body: Body) -> (Outgoing, Option<u64>) {
 }
 
 fn pairs(headers: &HeaderMap) -> Vec<(String, String)> {
-    let text = |it: &HeaderValue| {
-        let latin = |_| it.as_bytes().iter().copied().map(char::from).collect();
-        str::from_utf8(it.as_bytes()).map_or_else(latin, str::to_owned)
-    };
+    let text = |it: &HeaderValue| String::from_utf8_lossy(it.as_bytes()).into_owned();
     headers.iter().map(|(name, value)| (name.to_string(), text(value))).collect()
 }
 

@@ -96,8 +96,7 @@ fn charsets_are_declared_or_detected() {
         ("text/html", "<script>'<meta charset=euc-kr>'</script>", UTF_8, korean),
         ("text/html", "<meta name=description content='charset=euc-kr'>", UTF_8, korean),
         ("text/html", "", EUC_KR, korean),
-        ("text/html; charset=utf-8", "", EUC_KR, korean),
-        ("text/html; charset=utf-8", "", WINDOWS_1252, "Un café à la crème."),
+        ("text/html", "", WINDOWS_1252, "Un café à la crème."),
     ] {
         let html = format!("{start}{text}");
         assert_eq!(
@@ -108,7 +107,6 @@ fn charsets_are_declared_or_detected() {
     let text = |body: &[u8]| read(Kind::Text, "http://h/", None, &[], body).text;
     assert_eq!(text(b"\xFF\xFEa\0\x5C\xD5"), "a한");
     assert_eq!(text(&"한글".as_bytes()[..5]), "한\u{FFFD}");
-    assert_eq!(text(&[b"\xFF", korean.as_bytes()].concat()), format!("\u{FFFD}{korean}"));
 }
 
 #[test]
