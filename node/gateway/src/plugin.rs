@@ -177,6 +177,8 @@ impl Plugin {
     }
 
     /// Adds a command with one line of help. Only their owner can read the files that it creates.
+    ///
+    /// If `run` is of another crate, let it return a boxed future: an `async fn` is compiled in the crate that boxes it.
     pub fn command<A, F, E>(
         mut self,
         name: &'static str,

@@ -4,6 +4,7 @@ use std::{fs, io};
 
 use axum::http::Method;
 use clap::{Args, Subcommand};
+use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
 use super::asking::{Asking, OperateError};
@@ -99,15 +100,18 @@ impl AlertRules {
     /// # Errors
     ///
     /// [`OperateError`]
-    pub async fn run(self) -> Result<(), OperateError> {
-        const COLUMNS: &str = "name rule/severity is_custom rule/is_disabled rule/summary";
-        match self.verb {
-            RuleVerb::List(it) => list(&it, "alert-rules", COLUMNS).await,
-            RuleVerb::Set(it) => it.set("alert-rules").await,
-            RuleVerb::Delete(it) => {
-                change(&it.asking, Method::DELETE, &format!("alert-rules/{}", it.name), None).await
+    pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
+        Box::pin(async move {
+            const COLUMNS: &str = "name rule/severity is_custom rule/is_disabled rule/summary";
+            match self.verb {
+                RuleVerb::List(it) => list(&it, "alert-rules", COLUMNS).await,
+                RuleVerb::Set(it) => it.set("alert-rules").await,
+                RuleVerb::Delete(it) => {
+                    change(&it.asking, Method::DELETE, &format!("alert-rules/{}", it.name), None)
+                        .await
+                }
             }
-        }
+        })
     }
 }
 
@@ -117,25 +121,32 @@ impl AlertReceivers {
     /// # Errors
     ///
     /// [`OperateError`]
-    pub async fn run(self) -> Result<(), OperateError> {
-        const COLUMNS: &str = "name receiver/severity_min receiver/format is_locked";
-        match self.verb {
-            ReceiverVerb::List(it) => list(&it, "alert-receivers", COLUMNS).await,
-            ReceiverVerb::Set(it) => it.set("alert-receivers").await,
-            ReceiverVerb::Delete(it) => {
-                change(&it.asking, Method::DELETE, &format!("alert-receivers/{}", it.name), None)
+    pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
+        Box::pin(async move {
+            const COLUMNS: &str = "name receiver/severity_min receiver/format is_locked";
+            match self.verb {
+                ReceiverVerb::List(it) => list(&it, "alert-receivers", COLUMNS).await,
+                ReceiverVerb::Set(it) => it.set("alert-receivers").await,
+                ReceiverVerb::Delete(it) => {
+                    change(
+                        &it.asking,
+                        Method::DELETE,
+                        &format!("alert-receivers/{}", it.name),
+                        None,
+                    )
                     .await
+                }
+                ReceiverVerb::Test(it) => {
+                    change(
+                        &it.asking,
+                        Method::POST,
+                        &format!("alert-receivers/{}/test", it.name),
+                        Some(json!({})),
+                    )
+                    .await
+                }
             }
-            ReceiverVerb::Test(it) => {
-                change(
-                    &it.asking,
-                    Method::POST,
-                    &format!("alert-receivers/{}/test", it.name),
-                    Some(json!({})),
-                )
-                .await
-            }
-        }
+        })
     }
 }
 
@@ -145,15 +156,17 @@ impl Silences {
     /// # Errors
     ///
     /// [`OperateError`]
-    pub async fn run(self) -> Result<(), OperateError> {
-        const COLUMNS: &str = "name silence/ends_at silence/matchers silence/comment";
-        match self.verb {
-            SilenceVerb::List(it) => list(&it, "silences", COLUMNS).await,
-            SilenceVerb::Set(it) => it.set("silences").await,
-            SilenceVerb::Delete(it) => {
-                change(&it.asking, Method::DELETE, &format!("silences/{}", it.name), None).await
+    pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
+        Box::pin(async move {
+            const COLUMNS: &str = "name silence/ends_at silence/matchers silence/comment";
+            match self.verb {
+                SilenceVerb::List(it) => list(&it, "silences", COLUMNS).await,
+                SilenceVerb::Set(it) => it.set("silences").await,
+                SilenceVerb::Delete(it) => {
+                    change(&it.asking, Method::DELETE, &format!("silences/{}", it.name), None).await
+                }
             }
-        }
+        })
     }
 }
 

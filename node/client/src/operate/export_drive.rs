@@ -6,6 +6,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use futures::future::LocalBoxFuture;
 use serde_json::json;
 
 use super::asking::{Asking, OperateError};
@@ -41,11 +42,13 @@ impl Exports {
     /// # Errors
     ///
     /// [`OperateError`]; an incomplete file is removed.
-    pub async fn run(self) -> Result<(), OperateError> {
-        match self {
-            Self::ExportDrive(download) => download.run("drive").await,
-            Self::ExportFiles(download) => download.run("files").await,
-        }
+    pub fn run(self) -> LocalBoxFuture<'static, Result<(), OperateError>> {
+        Box::pin(async move {
+            match self {
+                Self::ExportDrive(download) => download.run("drive").await,
+                Self::ExportFiles(download) => download.run("files").await,
+            }
+        })
     }
 }
 

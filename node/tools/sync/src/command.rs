@@ -9,6 +9,7 @@ use clap::Args;
 use client::access::{Access, Role, account_token_file, login_folder};
 use client::operate::table::{Table, bytes, escaped};
 use drive::drive::api::DrivePath;
+use futures::future::LocalBoxFuture;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use rustix::io::Errno;
 use serde_json::{Value, json};
@@ -117,20 +118,22 @@ impl SyncFolder {
     /// # Errors
     ///
     /// [`SyncError`]; also if a file is left out of a single run.
-    pub async fn run(self) -> Result<(), SyncError> {
-        let folder = self.folder.as_deref().unwrap_or(Path::new("."));
-        match &self.offline {
-            Offline { status: true, .. } if self.output.json => {
-                print([StatusFiles::of(folder)?.json().to_string()])
+    pub fn run(self) -> LocalBoxFuture<'static, Result<(), SyncError>> {
+        Box::pin(async move {
+            let folder = self.folder.as_deref().unwrap_or(Path::new("."));
+            match &self.offline {
+                Offline { status: true, .. } if self.output.json => {
+                    print([StatusFiles::of(folder)?.json().to_string()])
+                }
+                Offline { status: true, .. } => print(StatusFiles::of(folder)?.describe()),
+                Offline { trash: true, .. } => list_trash(folder, self.output),
+                Offline { restore: Some(path), .. } => restore(folder, path, self.run, self.output),
+                Offline { .. } => match self.open(folder).await {
+                    Err(busy @ SyncError::Busy(_)) if !self.watch => self.confirm(folder, busy),
+                    device => Box::pin(self.synchronize(device?, folder)).await,
+                },
             }
-            Offline { status: true, .. } => print(StatusFiles::of(folder)?.describe()),
-            Offline { trash: true, .. } => list_trash(folder, self.output),
-            Offline { restore: Some(path), .. } => restore(folder, path, self.run, self.output),
-            Offline { .. } => match self.open(folder).await {
-                Err(busy @ SyncError::Busy(_)) if !self.watch => self.confirm(folder, busy),
-                device => Box::pin(self.synchronize(device?, folder)).await,
-            },
-        }
+        })
     }
 
     /// Passes the confirmations on to a running `--watch`. The folder is `busy` if that waits for none of them.
