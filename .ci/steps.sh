@@ -12,6 +12,9 @@ readonly cpu_budget=5400 cpu_limit=9180
 # Seconds of each compiler and test, seconds of each step, and the tests that skipped.
 readonly times=$target/times.txt step_times=$target/steps.txt skips=$target/skips.txt
 
+# Exists once the tests have been built. `./dev run` then uses that build.
+readonly test_build_marker=$target/debug/tests.built
+
 # Always the whole workspace: `--package` resolves other features, and builds the dependencies a second time.
 readonly workspace=(--locked --workspace)
 
@@ -46,7 +49,7 @@ step_web-lint() {
 
 step_web-test() { npm --prefix node/sdk run --silent test && npm --prefix node/web run --silent test; }
 
-step_build() { cargo test "${workspace[@]}" --tests --no-run; }
+step_build() { cargo test "${workspace[@]}" --tests --no-run && touch "$test_build_marker"; }
 
 # Clippy has run within the build (see `begin_checks`), and cargo repeats its warnings.
 step_lint() {

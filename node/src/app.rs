@@ -4,7 +4,6 @@ use std::io::{self, Write};
 use std::iter::once_with;
 
 use actors::moderation::registration::{RegisterClosed, RegisterForApproval, RegisterInvited};
-use bench::Bench;
 use client::operate::alerts::{AlertReceivers, AlertRules, Silences};
 use client::operate::export_drive::Exports;
 use config::{Config, SettingError};
@@ -13,7 +12,6 @@ use entity::Service;
 use entity::setting::Settings;
 use gateway::site::{Registration, Site};
 use gateway::subcommands::BoxError;
-use import::Import;
 use oidc::register_with;
 use roost::{App, Plugin};
 use roost_new::New;
@@ -57,21 +55,12 @@ pub fn app() -> App {
         .demo(DEMO)
         .example("roost setup")
         .example("roost dev --demo")
-        .example("roost bench executor")
-        .example("roost import --follows follows.txt --posts posts.csv --to http://127.0.0.1:8080")
 }
 
 fn tools() -> Plugin {
-    let import = "Imports users, follows and posts into a running cluster through its HTTP API.";
     let sync = "Keeps a folder and the drive of an account the same, in both directions.";
     Plugin::new("tools")
         .command("setup", "Sets up a new site on this machine.", server::commands::setup::run)
-        .command(
-            "bench",
-            "Runs benchmarks on this machine or against a running cluster.",
-            Bench::run,
-        )
-        .command("import", import, Import::run)
         .verbs("users", Exports::run)
         .command("alert-rules", "Manages alerting rules.", AlertRules::run)
         .command(

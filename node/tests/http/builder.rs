@@ -259,7 +259,7 @@ fn help_has_the_name_and_the_commands_of_the_application() {
     let mut program = tally().command_line().unwrap();
     let names: Vec<_> = program.get_subcommands().map(|it| it.get_name().to_owned()).collect();
     let has =
-        ["dev", "entities", "backups", "stores", "bench"].map(|it| names.contains(&it.to_owned()));
+        ["dev", "entities", "backups", "stores", "sync"].map(|it| names.contains(&it.to_owned()));
     assert_eq!(has, [true, true, true, false, false], "{names:?}");
 
     let mut help = program.render_long_help().to_string();

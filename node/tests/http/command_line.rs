@@ -1,6 +1,6 @@
 //! The binary `roost`, as people start it.
 //!
-//! Covers: `boot`, `client`, `config`, `node`, `roost`, `server`.
+//! Covers: `bench`, `boot`, `client`, `config`, `node`, `roost`, `server`.
 #![expect(
     deprecated,
     reason = "the provider of rustls is ring, which has no post-quantum key exchange"
@@ -12,6 +12,8 @@ use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Arc;
 
+use bench::Bench;
+use clap::CommandFactory;
 use rcgen::generate_simple_self_signed;
 use rig::ask;
 use rustls::crypto::ring::default_provider;
@@ -241,7 +243,7 @@ fn what_cannot_be_done_is_said() {
     let (wrong, short) = (file("roost.toml", "shard = 3\n"), file("short", "secret"));
     let (secret, foreign) = (file("secret", "a secret that is long enough"), file("data", ""));
     let node = ["node", "--bind", "127.0.0.1:0", "--listen", "127.0.0.1:0", "--secret-file"];
-    let cases: [(&[&str], &str); 12] = [
+    let cases: [(&[&str], &str); 11] = [
         (&["dev", "--shards", "0"], "--shards is \"0\"; expected a number from 1 to 256"),
         (&["dev", "--config", "/nowhere"], "/nowhere: cannot be read"),
         (&["dev", "--config", &wrong], "there is no setting shard; did you mean shards?"),
@@ -252,7 +254,6 @@ fn what_cannot_be_done_is_said() {
         (&["node", "--secret-file", &short], "has 6 bytes; expected 16 to 4096"),
         (&["node", "--secret-file", &secret, "--listen", "1.2.3.4:80"], "listen on 1.2.3.4:80"),
         (&[&node[..], &[&secret, "--data", &foreign]].concat(), "data"),
-        (&["bench", "durable"], "the secret data/secret: No such file"),
         (&["status", "--config", &wrong], "there is no setting shard; did you mean shards?"),
     ];
     for (arguments, expected) in cases {
@@ -333,8 +334,8 @@ fn helped(
     all
 }
 
-/// The lines of examples that start roost, in words, without the variables before them.
-fn examples(help: &str) -> Vec<Vec<String>> {
+/// The lines of examples that start the program of this name, in words, without the variables before them.
+fn examples(name: &str, help: &str) -> Vec<Vec<String>> {
     let (_, after) = help.split_once("Examples:\n").expect("there are examples");
     let (lines, _) = after.split_once("\n\n").unwrap_or((after, ""));
     let lines = lines.replace("\\\n", " ");
@@ -342,18 +343,22 @@ fn examples(help: &str) -> Vec<Vec<String>> {
         let words = line.split_ascii_whitespace().skip_while(|it| it.starts_with("ROOST_"));
         words.map(str::to_owned).collect::<Vec<_>>()
     });
-    words.filter(|it| it.first().is_some_and(|it| it == "roost")).collect()
+    words.filter(|it| it.first().is_some_and(|it| it == name)).collect()
 }
 
 #[test]
 fn every_command_has_examples_that_it_takes() {
-    let command = node::app().command_line().unwrap();
-    let mut program = command.clone();
-    let helped = helped(&mut program, &command, &["roost"]);
-    assert!(helped.len() > 15, "benches are commands as well");
+    check_examples(&node::app().command_line().unwrap());
+    check_examples(&Bench::command());
+}
+
+fn check_examples(command: &clap::Command) {
+    let (mut program, name) = (command.clone(), command.get_name());
+    let helped = helped(&mut program, command, &[name]);
+    assert!(helped.len() > 15, "{name} has commands");
     for (own, help) in helped {
         assert!(!help.contains("_MAX`"), "{own} names a constant: {help}");
-        let examples = examples(&help);
+        let examples = examples(name, &help);
         let is_own = |it: &Vec<String>| it.join(" ").starts_with(&own);
         assert!(!examples.is_empty() && examples.iter().all(is_own), "{own}: {help}");
         for example in examples {

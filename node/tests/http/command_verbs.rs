@@ -109,7 +109,7 @@ roost users export-drive ann ann.zip >saved; head -c 2 ann.zip => PK
 roost users export-files ann uploads.zip >saved; grep -ao password uploads.zip => password
 roost users export ann => "ann"
 ! roost users erase ann => --yes
-echo 1 2 >edges; printf 'post\nHello\n' >posts; roost import --follows edges --posts posts --verify --json >log; cat log => "follows":{"count":2,
+echo 1 2 >edges; printf 'post\nHello\n' >posts; "$0-bench" import --follows edges --posts posts --verify --json >log; cat log => "follows":{"count":2,
 tail -n 1 log => "feeds":2,
 "#;
 

@@ -1,11 +1,13 @@
 //! What is imported arrives: every feed holds exactly what it should, in order.
+//!
+//! Covers: `bench`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
+use bench::import::{Import, ImportError};
 use client::api::ApiError;
-use import::{Form, Import, ImportError};
 use rig::{Rig, ask, quick, rig};
 use testkit::feeds::{Expected, Imported, next, real_data, tokens};
 use testkit::{TIMEOUT, by_day_or_night, folder, matching, until_within};
@@ -24,8 +26,6 @@ fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> Import {
         verify: false,
         json: false,
         token_file: None,
-
-        form: Form::default(),
     }
 }
 
@@ -108,31 +108,6 @@ async fn a_small_graph_arrives_and_a_repeat_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_spreadsheets_save_arrives() {
-    let (rig, folder) = (rig().await, folder("import-saved"));
-    let [follows, posts] = small(&folder);
-    let saved = |name: &str, bytes: Vec<u8>| {
-        let path = folder.join(name);
-        std::fs::write(&path, bytes).expect("the folder is ours");
-        path
-    };
-    let read = |path: &Path| std::fs::read_to_string(path).expect("it is there");
-    let edges = format!("\u{feff}{}", read(&follows).replace(' ', ",").replace('\n', "\r\n"));
-    // A title, capitals, semicolons, rows without text, and UTF-16.
-    let rows = read(&posts).replace("\",x", "\";x").replace("post,reply", "Post;Reply ");
-    let table = format!("\u{feff}My posts;\n;\n{rows};\n").replace('\n', "\r\n");
-    let mut import = import(
-        &rig,
-        &folder,
-        &saved("follows.csv", edges.into()),
-        &saved("posts.txt", table.encode_utf16().flat_map(u16::to_le_bytes).collect()),
-    );
-    import.clone().import().await.expect("it is imported");
-    (import.follows, import.posts) = (follows, posts);
-    check(&rig, &import).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn feeds_follow_changes_of_follows() {
     let (rig, folder) = (rig().await, folder("import-changed"));
     let [follows, posts] = small(&folder);
@@ -199,14 +174,14 @@ async fn wrong_input_is_named() {
         (wrong("a", "1 2\n1 x\n"), posts.clone(), "line_invalid: "),
         (wrong("a", "1 2\n1 x\n"), posts.clone(), "a, line 2: expected two numbers"),
         (wrong("b", "1 2\n\n3 3\n"), posts.clone(), "b, line 3: 3 cannot follow 3"),
-        (follows.clone(), wrong("c", "text\nx\n"), "c, line 1: expected a column \"post\""),
+        (follows.clone(), wrong("c", "text\nx\n"), "c, line 1: expected one column \"post\""),
         (follows.clone(), wrong("d", "post,reply\na,b\nc\n"), "d, line 3: "),
         (
             follows.clone(),
             wrong("f", "post,reply\na,b\n,c\n"),
             "f, line 3: the column \"post\" is empty",
         ),
-        (follows.clone(), wrong("g", "post\n\"a\n"), "table_quote_unclosed: "),
+        (follows.clone(), wrong("g", "post\n\"a\n"), "g, line 2: a quote is not closed"),
         (gone.clone(), posts.clone(), "gone: No such file"),
         (follows.clone(), gone, "gone: No such file"),
         (wrong("e", "# nobody\n"), posts.clone(), "e: there are no people"),

@@ -44,8 +44,8 @@ impl Bench {
 
     /// One with these arguments, and a folder of this name for its temporary files.
     fn start(name: &str, arguments: &[&str]) -> Self {
-        let (folder, mut command) = (folder(name), command(program("roost")));
-        command.arg("bench").args(arguments);
+        let (folder, mut command) = (folder(name), command(program("roost-bench")));
+        command.args(arguments);
         command.env("TMPDIR", &folder).stdout(Stdio::piped()).stderr(Stdio::piped());
         Self { process: Process(command.spawn().expect("it starts")), folder }
     }

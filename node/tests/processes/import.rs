@@ -39,7 +39,7 @@ struct Import {
 impl Import {
     /// Begins, or goes on; `places` are where the nodes are.
     fn start(&self, places: &str, verify: &[&str]) -> Child {
-        let mut command = Command::new(program("roost"));
+        let mut command = Command::new(program("roost-bench"));
         command.arg("import").arg("--follows").arg(&self.what.follows);
         command.arg("--posts").arg(&self.what.posts).arg("--state").arg(&self.state);
         command.args(["--to", places, "--concurrency", self.concurrency]).args(verify);

@@ -1,6 +1,6 @@
 //! What feeds hold after an import, computed again from the same files. It shares nothing with the import.
 //!
-//! As `roost import --help` and `import::draw` have it: each edge is two follows, the person of number 7 is
+//! As `roost-bench import --help` and `bench::import::draw` have it: each edge is two follows, the person of number 7 is
 //! `p0007`, and the text in row n (from 0) is published by person number x mod people, in the order of
 //! numbers, where x is the number at place n of the `SplitMix64` sequence that begins with the seed.
 #![expect(clippy::missing_panics_doc, reason = "a test fails by a panic")]

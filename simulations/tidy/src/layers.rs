@@ -65,10 +65,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("node/tools/sync", &["base boot client drive entity"]),
     (
         "node/tools/*",
-        &[
-            RUNTIME,
-            "boot client cluster/* drive-sync engine-fjall import node/libs/* node/workers/*",
-        ],
+        &[RUNTIME, "boot client cluster/* drive-sync engine-fjall node/libs/* node/workers/*"],
     ),
     // It names no service.
     (
@@ -82,7 +79,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("node/tests/faulty", &["roost"]),
     ("node/tests/rig", &[RUNTIME, "boot gateway node roost server testkit"]),
     // Only the program and the simulations are built with all services.
-    ("node", &[RUNTIME, "actors node/* node/protocols/* node/tools/* node/workers/*"]),
+    ("node", &[RUNTIME, "actors node/* node/protocols/* node/workers/*", "drive-sync roost-new"]),
     (
         "simulations",
         &[RUNTIME, "actors boot centrifugo cluster/* gateway search-view simulations/*"],

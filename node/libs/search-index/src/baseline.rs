@@ -1,4 +1,4 @@
-//! tantivy alone on the index of a running node, for `roost bench search` to compare with.
+//! tantivy alone on the index of a running node, for `roost-bench search` to compare with.
 
 use std::io;
 use std::path::Path;

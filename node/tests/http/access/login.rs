@@ -1,6 +1,6 @@
 //! The commands from another machine: TLS, `roost login`, `roost keys` and `roost audit-log search`.
 //!
-//! Covers: `client`, `drive-sync`, `import`.
+//! Covers: `bench`, `client`, `drive-sync`.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -120,7 +120,7 @@ async fn one_login_serves_all_commands_over_tls() {
     let get = format!("roost files get {id}");
     assert_eq!(until("it is ready", async || laptop.shell(&get).await).await, "1 2\n");
     laptop.write("posts.csv", "post\nHello\n");
-    let import = "roost import --follows 'a b+c' --posts posts.csv";
+    let import = "\"$0-bench\" import --follows 'a b+c' --posts posts.csv";
     laptop.prints(&format!("{import}; {import} --to {url}"), "posts").await;
     laptop.fails(&format!("roost files list --to {url}/below/"), "/below/v2/me/files").await;
 

@@ -1,4 +1,4 @@
-//! Command line of `roost bench`.
+//! Command line of `roost-bench`.
 
 use std::error::Error;
 use std::io::{self, Write};
@@ -6,13 +6,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use boot::world::Cores;
-use clap::{Args, Subcommand};
+use clap::{Args, Parser, Subcommand};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use raft::timing::Timing;
 
 use super::executor::{self, Load};
 use super::figure::{Figure, heading};
+use super::import::Import;
 use super::progress::Progress;
 use super::push::Push;
 use super::served::ServedError;
@@ -45,11 +46,11 @@ use super::thumbnails::Thumbnails;
 use super::{cluster, recovery, warnings};
 
 /// Runs benchmarks on this machine or against a running cluster.
-#[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES)]
+#[derive(Clone, Debug, Parser)]
+#[command(name = "roost-bench", version, after_help = EXAMPLES)]
 pub struct Bench {
     #[command(subcommand)]
-    what: What,
+    task: Task,
     /// Prints one line of JSON per measurement instead of a table.
     #[arg(long, global = true)]
     json: bool,
@@ -57,36 +58,49 @@ pub struct Bench {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost bench backup --spawn 3
-  roost bench broadcast --spawn 3 --subscribers 1000 --rate 20
-  roost bench chat --spawn 3
-  roost bench executor
-  roost bench executor --commands 1000000 --entities 100 --json
-  roost bench cluster --seconds 30
-  roost bench cluster --idle
-  roost bench drain --spawn 3
-  roost bench drive --spawn 3
-  roost bench durable --spawn 3
-  roost bench durable --spawn 3 --wire socket --in-flight 512
-  roost bench durable --spawn 3 --wire etcd,http --rounds 3
-  roost bench durable --to http://a:8080,http://b:8080 --secret-file secret --rate 1000
-  roost bench failover --spawn 3
-  roost bench feed --spawn 3 --follows follows.txt --people-max 1000
-  roost bench jobs --spawn 3
-  roost bench keys --spawn 3
-  roost bench limits --spawn 3
-  roost bench push
-  roost bench recommend --spawn 3 --follows follows.txt --ratings ratings.csv
-  roost bench restart --spawn 3 --data 1024
-  roost bench rolling --spawn 3
-  roost bench search --spawn 3 --texts posts.csv
-  roost bench site --spawn 3
-  roost bench sockets --spawn 3
-  roost bench sockets --spawn 1 --count 10000 --tls
-  roost bench split --spawn 3
-  roost bench thumbnails photo.jpg
-  roost bench video --spawn 3
-  roost bench recovery";
+  roost-bench backup --spawn 3
+  roost-bench broadcast --spawn 3 --subscribers 1000 --rate 20
+  roost-bench chat --spawn 3
+  roost-bench executor
+  roost-bench executor --commands 1000000 --entities 100 --json
+  roost-bench cluster --seconds 30
+  roost-bench cluster --idle
+  roost-bench drain --spawn 3
+  roost-bench drive --spawn 3
+  roost-bench durable --spawn 3
+  roost-bench durable --spawn 3 --wire socket --in-flight 512
+  roost-bench durable --spawn 3 --wire etcd,http --rounds 3
+  roost-bench durable --to http://a:8080,http://b:8080 --secret-file secret --rate 1000
+  roost-bench failover --spawn 3
+  roost-bench feed --spawn 3 --follows follows.txt --people-max 1000
+  roost-bench import --follows follows.txt --posts posts.csv --to http://127.0.0.1:8080
+  roost-bench jobs --spawn 3
+  roost-bench keys --spawn 3
+  roost-bench limits --spawn 3
+  roost-bench push
+  roost-bench recommend --spawn 3 --follows follows.txt --ratings ratings.csv
+  roost-bench restart --spawn 3 --data 1024
+  roost-bench rolling --spawn 3
+  roost-bench search --spawn 3 --texts posts.csv
+  roost-bench site --spawn 3
+  roost-bench sockets --spawn 3
+  roost-bench sockets --spawn 1 --count 10000 --tls
+  roost-bench split --spawn 3
+  roost-bench thumbnails photo.jpg
+  roost-bench video --spawn 3
+  roost-bench recovery";
+
+#[derive(Clone, Debug, Subcommand)]
+enum Task {
+    #[command(flatten)]
+    Measure(Box<What>),
+    /// Fills a running cluster with test data: accounts, follows and posts.
+    ///
+    /// Each person of the list of edges gets an account (`p0007` for person 7), each edge `a b` becomes
+    /// two follows, and each row of the column `post` is published by a person who is drawn for it.
+    /// An interrupted import resumes when it is started again within 24 hours.
+    Import(Box<Import>),
+}
 
 #[derive(Clone, Debug, Subcommand)]
 enum What {
@@ -127,7 +141,7 @@ enum What {
     Drain(Drain),
     /// Time and traffic of `roost sync` for many small files and for one changed byte, and pages of a large folder.
     #[command(
-        after_help = "Examples:\n  roost bench drive --spawn 3\n  roost bench drive --spawn 3 --rclone rclone\n  roost bench drive --spawn 1 --watch --syncthing syncthing"
+        after_help = "Examples:\n  roost-bench drive --spawn 3\n  roost-bench drive --spawn 3 --rclone rclone\n  roost-bench drive --spawn 1 --watch --syncthing syncthing"
     )]
     Drive(Drive),
     /// Throughput and latency of small durable writes over HTTP or WebSocket, optionally compared with etcd or Restate.
@@ -137,7 +151,7 @@ enum What {
     #[command(after_help = OF_FAILOVER)]
     Failover(Failover),
     /// Traces and logs: intake of OTLP, searches, and what sampling costs.
-    #[command(after_help = "Examples:\n  roost bench observe --spawn 3 --records 10000000")]
+    #[command(after_help = "Examples:\n  roost-bench observe --spawn 3 --records 10000000")]
     Observe(Observe),
     /// Feed latency: posts are delivered to the WebSocket connections of all followers. Creates accounts in a
     /// running cluster, or starts a temporary one with `--spawn`.
@@ -147,7 +161,7 @@ enum What {
     #[command(after_help = OF_FILES)]
     Files(Files),
     /// Pages per second of the crawler on a generated web, its politeness and its memory.
-    #[command(after_help = "Examples:\n  roost bench crawl --spawn 3 --scrapy scrapy")]
+    #[command(after_help = "Examples:\n  roost-bench crawl --spawn 3 --scrapy scrapy")]
     Crawl(Crawl),
     /// Rate of small jobs, and time from enqueueing to start.
     #[command(after_help = OF_JOBS)]
@@ -191,11 +205,11 @@ enum What {
     Video(Video),
     /// Events per second into the warehouse, and the time of a query beside that of the engine alone.
     #[command(
-        after_help = "Examples:\n  roost bench warehouse --spawn 3 --duckdb /usr/local/bin/duckdb"
+        after_help = "Examples:\n  roost-bench warehouse --spawn 3 --duckdb /usr/local/bin/duckdb"
     )]
     Warehouse(Warehouse),
     /// Deliveries of webhooks per second, while another receiver hangs.
-    #[command(after_help = "Examples:\n  roost bench webhooks --spawn 3")]
+    #[command(after_help = "Examples:\n  roost-bench webhooks --spawn 3")]
     Webhooks(Webhooks),
     /// Startup time: writes a log and rows, and opens them again.
     #[command(after_help = OF_RECOVERY)]
@@ -209,130 +223,130 @@ enum What {
 
 const OF_BACKUP: &str = "\
 Examples:
-  roost bench backup --spawn 3
-  roost bench backup --spawn 3 --rows 1024 --blobs 1024 --rounds 1";
+  roost-bench backup --spawn 3
+  roost-bench backup --spawn 3 --rows 1024 --blobs 1024 --rounds 1";
 
 const OF_BROADCAST: &str = "\
 Examples:
-  roost bench broadcast --spawn 3 --subscribers 1000 --rate 20
-  roost bench broadcast --spawn 3 --subscribers 200 --by followers --json";
+  roost-bench broadcast --spawn 3 --subscribers 1000 --rate 20
+  roost-bench broadcast --spawn 3 --subscribers 200 --by followers --json";
 
 const OF_CHAT: &str = "\
 Examples:
-  roost bench chat --spawn 3
-  roost bench chat --spawn 3 --conversations 1 --members 10000 --rate 10";
+  roost-bench chat --spawn 3
+  roost-bench chat --spawn 3 --conversations 1 --members 10000 --rate 10";
 
 const OF_EXECUTOR: &str = "\
 Examples:
-  roost bench executor
-  roost bench executor --commands 1000000 --entities 100 --idle 0";
+  roost-bench executor
+  roost-bench executor --commands 1000000 --entities 100 --idle 0";
 
 const OF_CLUSTER: &str = "\
 Examples:
-  roost bench cluster --seconds 30
-  roost bench cluster --nodes 5 --copies 5 --quic
-  roost bench cluster --idle";
+  roost-bench cluster --seconds 30
+  roost-bench cluster --nodes 5 --copies 5 --quic
+  roost-bench cluster --idle";
 
 const OF_DRAIN: &str = "\
 Examples:
-  roost bench drain --spawn 3
-  roost bench drain --spawn 4 --rate 1000 --rounds 4";
+  roost-bench drain --spawn 3
+  roost-bench drain --spawn 4 --rate 1000 --rounds 4";
 
 const OF_DURABLE: &str = "\
 Examples:
-  roost bench durable --spawn 3
-  roost bench durable --spawn 3 --wire restate,http --routing random --restate target/restate
-  roost bench durable --spawn 3 --wire etcd,http --rounds 3
-  roost bench durable --to http://a:8080,http://b:8080 --secret-file secret --rate 1000";
+  roost-bench durable --spawn 3
+  roost-bench durable --spawn 3 --wire restate,http --routing random --restate target/restate
+  roost-bench durable --spawn 3 --wire etcd,http --rounds 3
+  roost-bench durable --to http://a:8080,http://b:8080 --secret-file secret --rate 1000";
 
 const OF_FAILOVER: &str = "\
 Examples:
-  roost bench failover --spawn 3
-  roost bench failover --spawn 5 --shards 32 --kills 5";
+  roost-bench failover --spawn 3
+  roost-bench failover --spawn 5 --shards 32 --kills 5";
 
 const OF_FEED: &str = "\
 Examples:
-  roost bench feed --spawn 3 --follows follows.txt
-  roost bench feed --spawn 3 --follows follows.txt --in-flight 128 --half
-  roost bench feed --spawn 3 --follows follows.txt --people-max 200 --rate 50";
+  roost-bench feed --spawn 3 --follows follows.txt
+  roost-bench feed --spawn 3 --follows follows.txt --in-flight 128 --half
+  roost-bench feed --spawn 3 --follows follows.txt --people-max 200 --rate 50";
 
 const OF_FILES: &str = "\
 Examples:
-  roost bench files --spawn 1
-  roost bench files --spawn 1 --large 1024
-  roost bench files --spawn 1 --listed 1000000 --in-flight 128
-  roost bench files --spawn 1 --rival http://127.0.0.1:9000 --rival-key key --rival-secret secret";
+  roost-bench files --spawn 1
+  roost-bench files --spawn 1 --large 1024
+  roost-bench files --spawn 1 --listed 1000000 --in-flight 128
+  roost-bench files --spawn 1 --rival http://127.0.0.1:9000 --rival-key key --rival-secret secret";
 
 const OF_JOBS: &str = "\
 Examples:
-  roost bench jobs --spawn 3
-  roost bench jobs --spawn 3 --count 1000000 --single 10";
+  roost-bench jobs --spawn 3
+  roost-bench jobs --spawn 3 --count 1000000 --single 10";
 
 const OF_KEYS: &str = "\
 Examples:
-  roost bench keys --spawn 3
-  roost bench keys --spawn 3 --scenarios durable,volatile --layout sharded
-  roost bench keys --spawn 3 --scenarios queue --items 1000000 --backlog 100000";
+  roost-bench keys --spawn 3
+  roost-bench keys --spawn 3 --scenarios durable,volatile --layout sharded
+  roost-bench keys --spawn 3 --scenarios queue --items 1000000 --backlog 100000";
 
 const OF_LIMITS: &str = "\
 Examples:
-  roost bench limits --spawn 3
-  roost bench limits --spawn 3 --algorithm token-bucket --rate 20000 --limit 1000";
+  roost-bench limits --spawn 3
+  roost-bench limits --spawn 3 --algorithm token-bucket --rate 20000 --limit 1000";
 
 const OF_PUSH: &str = "\
 Examples:
-  roost bench push
-  roost bench push --count 100000 --in-flight 1000";
+  roost-bench push
+  roost-bench push --count 100000 --in-flight 1000";
 
 const OF_RECOMMEND: &str = "\
 Examples:
-  roost bench recommend --spawn 3 --follows follows.txt --ratings ratings.csv";
+  roost-bench recommend --spawn 3 --follows follows.txt --ratings ratings.csv";
 
 const OF_RESTART: &str = "\
 Examples:
-  roost bench restart --spawn 3
-  roost bench restart --spawn 3 --data 4096 --rate 1000";
+  roost-bench restart --spawn 3
+  roost-bench restart --spawn 3 --data 4096 --rate 1000";
 
 const OF_ROLLING: &str = "\
 Examples:
-  roost bench rolling --spawn 3
-  roost bench rolling --spawn 3 --sockets 10000 --rate 1 --restarts 1 --kill";
+  roost-bench rolling --spawn 3
+  roost-bench rolling --spawn 3 --sockets 10000 --rate 1 --restarts 1 --kill";
 
 const OF_SEARCH: &str = "\
 Examples:
-  roost bench search --spawn 3 --texts posts.csv
-  roost bench search --spawn 1 --texts posts.csv --posts 1000000 --rival http://127.0.0.1:9200
-  roost bench search --spawn 1 --relevance ko.json,en.json";
+  roost-bench search --spawn 3 --texts posts.csv
+  roost-bench search --spawn 1 --texts posts.csv --posts 1000000 --rival http://127.0.0.1:9200
+  roost-bench search --spawn 1 --relevance ko.json,en.json";
 
 const OF_SITE: &str = "\
 Examples:
-  roost bench site --spawn 3
-  roost bench site --spawn 3 --beside control,script --seconds 30";
+  roost-bench site --spawn 3
+  roost-bench site --spawn 3 --beside control,script --seconds 30";
 
 const OF_SOCKETS: &str = "\
 Examples:
-  roost bench sockets --spawn 3
-  roost bench sockets --spawn 1 --count 10000 --tls";
+  roost-bench sockets --spawn 3
+  roost-bench sockets --spawn 1 --count 10000 --tls";
 
 const OF_SPLIT: &str = "\
 Examples:
-  roost bench split --spawn 3
-  roost bench split --spawn 3 --shards 2 --rate 5000";
+  roost-bench split --spawn 3
+  roost-bench split --spawn 3 --shards 2 --rate 5000";
 
 const OF_THUMBNAILS: &str = "\
 Examples:
-  roost bench thumbnails photo.jpg
-  roost bench thumbnails photo.jpg --count 100";
+  roost-bench thumbnails photo.jpg
+  roost-bench thumbnails photo.jpg --count 100";
 
 const OF_VIDEO: &str = "\
 Examples:
-  roost bench video --spawn 3
-  roost bench video --spawn 1 --seconds 600 --rounds 1";
+  roost-bench video --spawn 3
+  roost-bench video --spawn 1 --seconds 600 --rounds 1";
 
 const OF_RECOVERY: &str = "\
 Examples:
-  roost bench recovery
-  roost bench recovery --size 256 --json";
+  roost-bench recovery
+  roost-bench recovery --size 256 --json";
 
 #[derive(Args, Clone, Debug)]
 struct Cluster {
@@ -382,20 +396,28 @@ struct Cluster {
 }
 
 impl Bench {
+    /// Runs the benchmark or the import.
+    ///
+    /// # Errors
+    ///
+    /// When something does not start, the import fails, or nothing can be printed.
+    pub async fn run(self) -> Result<(), Box<dyn Error>> {
+        match self.task {
+            Task::Measure(ref what) => self.measure(what).boxed_local().await,
+            Task::Import(import) => Ok(import.run().boxed_local().await?),
+        }
+    }
+
     /// Measures, shows people meanwhile how far it is, and prints the figures in the end.
     ///
     /// A cluster that was started for it is gone afterwards, also after Ctrl-C and SIGTERM, which end the
     /// process. The last figure is what was stolen from the machine meanwhile: with more than a few percent
     /// the others say more about its host.
-    ///
-    /// # Errors
-    ///
-    /// When something does not start, or nothing can be printed.
-    pub async fn run(self) -> Result<(), Box<dyn Error>> {
+    async fn measure(&self, what: &What) -> Result<(), Box<dyn Error>> {
         let progress = if self.json { Progress::hidden() } else { Progress::drawn() };
         warnings::show(&progress);
         let before = Cores::now();
-        let figures = self.what.measure(&progress).await;
+        let figures = what.measure(&progress).await;
         progress.clear();
         let mut figures = figures?;
         if let Some(Figure { bench, .. }) = figures.first() {

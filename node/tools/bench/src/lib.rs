@@ -1,4 +1,4 @@
-//! `roost bench`: what this machine can do, as a table for people or one line of JSON per figure.
+//! `roost-bench`: what this machine can do, as a table for people or one line of JSON per figure.
 //!
 //! - `args`: the command line
 //! - `figure`: what was measured
@@ -13,12 +13,14 @@
 //! - `push`: messages to browsers
 //! - `recovery`: the start of a node that has stored much
 //! - `thumbnails`: small sizes of a photo
+//! - [`import`]: fills a cluster with test data
 
 mod args;
 pub mod cluster;
 mod counter;
 pub mod executor;
 pub mod figure;
+pub mod import;
 pub mod progress;
 mod push;
 pub mod recovery;

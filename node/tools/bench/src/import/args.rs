@@ -1,4 +1,4 @@
-//! Command line of `roost import`.
+//! Command line of `roost-bench import`.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -6,27 +6,21 @@ use std::path::PathBuf;
 
 use clap::Args;
 use client::access::{Access, AccessError, Role, read_authorities, read_token};
-use csv_import::Form;
 use serde_json::Value;
 
-use super::ImportError;
 use super::graph::Graph;
 use super::phases::{Phases, Summary};
 use super::plan::Plan;
-use super::texts;
+use super::{ImportError, input};
 
-/// Imports users, follows and posts into a running cluster through its HTTP API.
-///
-/// Each person of the list of edges gets an account (`p0007` for person 7), each edge `a b` becomes
-/// two follows, and each row of the column `post` is published by a person who is drawn for it.
-/// An interrupted import resumes when it is started again within 24 hours.
+/// Arguments of an import.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct Import {
     /// A list of edges: two numbers per line.
     #[arg(long, value_name = "EDGES")]
     pub follows: PathBuf,
-    /// A table with a column `post`, such as a CSV file.
+    /// A CSV file in UTF-8 with a column `post`.
     #[arg(long, value_name = "TEXT")]
     pub posts: PathBuf,
     /// Addresses of one or more nodes. Failed requests are retried on the next one [default: that of `roost login`, whose
@@ -60,17 +54,14 @@ pub struct Import {
     /// File with a key or the operator token, which creates the accounts whatever the site's registration mode and rate limit are.
     #[arg(long, value_name = "FILE", requires = "to")]
     pub token_file: Option<PathBuf>,
-    /// How the table of posts is written.
-    #[command(flatten)]
-    pub form: Form,
 }
 
 const EXAMPLES: &str = "\
 Examples:
-  roost import --follows follows.txt --posts posts.csv --to http://127.0.0.1:8080
-  roost import --follows follows.txt --posts posts.csv --to http://127.0.0.1:8080 \\
+  roost-bench import --follows follows.txt --posts posts.csv --to http://127.0.0.1:8080
+  roost-bench import --follows follows.txt --posts posts.csv --to http://127.0.0.1:8080 \\
     --people-max 100 --posts-max 1000 --state small.jsonl
-  roost import --follows follows.txt --posts posts.csv --verify \\
+  roost-bench import --follows follows.txt --posts posts.csv --verify \\
     --to http://10.0.0.1:8080,http://10.0.0.2:8080,http://10.0.0.3:8080";
 
 impl Import {
@@ -108,7 +99,7 @@ impl Import {
 
     fn open(&self) -> Result<Phases, ImportError> {
         let graph = Graph::read(&self.follows, self.people_max)?;
-        let posts = texts::read(&self.posts, self.form, self.posts_max)?;
+        let posts = input::posts(&self.posts, self.posts_max)?;
         if graph.people.is_empty() && !posts.is_empty() {
             return Err(ImportError::NoPeople { path: self.follows.clone() });
         }

@@ -6,7 +6,7 @@
 /// place of the sequence can be computed without those before it:
 ///
 /// ```
-/// use import::draw::split_mix_64;
+/// use bench::import::draw::split_mix_64;
 /// let first_three = [0, 1, 2].map(|row| split_mix_64(1234567, row));
 /// let known = [6457827717110365317, 3203168211198807973, 9817491932198370423];
 /// assert_eq!(first_three, known);

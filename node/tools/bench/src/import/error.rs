@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use client::access::AccessError;
 use client::api::ApiError;
-use csv_import::TableError;
 
 /// Why an import stopped. What was done stays done: the next run goes on behind it.
 ///
@@ -20,9 +19,6 @@ pub enum ImportError {
         /// What the system said.
         error: io::Error,
     },
-    /// A table cannot be read.
-    #[error("{}: {}", .0.problem.code(), .0)]
-    Table(#[from] TableError),
     /// A line of a file is not what it should be.
     #[error("line_invalid: {path}, line {line}: {problem}")]
     Line {

@@ -1,12 +1,12 @@
-//! `roost import`: fills a running roost with people, follows and posts.
+//! `roost-bench import`: fills a running roost with people, follows and posts.
 //!
 //! In reading order:
 //!
 //! | module     | does                                                              |
 //! |------------|-------------------------------------------------------------------|
 //! | `args`     | says what can be asked for                                        |
-//! | `graph`    | reads who follows whom                                            |
-//! | `texts`    | reads what is posted                                              |
+//! | `input`    | reads the files of the data sets                                  |
+//! | `graph`    | numbers the people and their follows                              |
 //! | [`draw`]   | draws the author of each post                                     |
 //! | `plan`     | says what is to be done, in phases                                |
 //! | `state`    | remembers how far an import is, for the next run                  |
@@ -22,17 +22,16 @@ pub mod error;
 
 mod args;
 mod graph;
+pub(crate) mod input;
 mod lanes;
 mod phases;
 mod plan;
 mod progress;
 mod settle;
 mod state;
-pub mod texts;
 mod verify;
 
 pub use args::Import;
-pub use csv_import::Form;
 pub use error::ImportError;
 pub use graph::Graph;
 pub use phases::{Phases, Summary};

@@ -111,7 +111,7 @@ impl State {
         let wrong = |error: serde_json::Error| ImportError::Line {
             path: self.path.clone(),
             line,
-            problem: format!("expected a state of `roost import`: {error}"),
+            problem: format!("expected a state of `roost-bench import`: {error}"),
         };
         match serde_json::from_str(text).map_err(wrong)? {
             Line::Import(header) => {
@@ -161,7 +161,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use crate::graph::Graph;
+    use crate::import::Graph;
 
     fn plan(seed: u64) -> Plan {
         Plan { graph: Graph::default(), posts: Vec::new(), seed }

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
-use import::Account;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::reader::{Reader, Received, Urls, Voice};
 use super::target::{Cluster, ServedError};
+use crate::import::Account;
 use crate::progress::Progress;
 
 /// How many are opened at the same time, on one node.

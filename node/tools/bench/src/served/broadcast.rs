@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use boot::world;
 use clap::{Args, ValueEnum};
-use import::{Account, Graph};
 
 use super::audience::Audience;
 use super::publishing::{Author, Publishing, people};
 use super::target::{Cluster, ServedError, Target};
 use crate::figure::Figure;
+use crate::import::{Account, Graph};
 use crate::progress::Progress;
 
 /// Concurrent publishers, each sending one post after the other: enough to publish posts when they

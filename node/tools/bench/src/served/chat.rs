@@ -8,13 +8,13 @@ use clap::Args;
 use client::api::{Api, ApiError, Call};
 use futures::{StreamExt, TryStreamExt, stream};
 use hyper::Method;
-use import::{Account, Graph};
 use serde_json::{Value, json};
 
 use super::audience::Audience;
 use super::publishing::{Author, Publishing, people};
 use super::target::{ServedError, Target};
 use crate::figure::Figure;
+use crate::import::{Account, Graph};
 use crate::progress::Progress;
 
 /// Requests under way: enough for messages to be sent when they are due.

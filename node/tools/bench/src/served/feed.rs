@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use boot::world;
 use clap::Args;
-use import::{Account, Graph};
 
 use super::audience::Audience;
 use super::publishing::{Author, POSTS, Publishing, people};
 use super::target::{Cluster, ServedError, Target};
 use crate::figure::{Figure, as_count};
+use crate::import::{Account, Graph};
 use crate::progress::Progress;
 
 /// Makes people who follow each other in a cluster that is started for it, opens a socket for each of them, and
@@ -47,8 +47,7 @@ impl Feed {
     /// Measures.
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
-        let failed = |error: import::ImportError| ServedError::Other(error.to_string());
-        let graph = Graph::read(&self.follows, self.people_max).map_err(failed)?;
+        let graph = Graph::read(&self.follows, self.people_max)?;
         let cluster = self.target.open(progress).await?;
         let people = people(&graph, &cluster, progress).await?;
         let mut followers: BTreeMap<usize, u64> = BTreeMap::new();

@@ -40,7 +40,7 @@
 //! - `nodes`: nodes that come and go
 //! - `pace`: when commands are sent
 //! - `members`: a cluster of `etcd` or `restate` that is started to compare with
-//! - `program`: finds the programs to compare with
+//! - `program`: finds `roost`, and the programs to compare with
 //! - `latency`: how long things took
 
 pub mod backup;

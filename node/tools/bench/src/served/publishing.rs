@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use boot::world;
-use import::{Account, Graph, Phases, Plan};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -18,6 +17,7 @@ use super::reader::{Received, Voice};
 use super::spawned::Spawned;
 use super::target::{Cluster, ServedError};
 use crate::figure::{Figure, as_float};
+use crate::import::{Account, Graph, Phases, Plan};
 use crate::progress::Progress;
 use crate::scratch::Scratch;
 
@@ -88,16 +88,15 @@ pub(super) async fn people(
     cluster: &Cluster,
     progress: &Progress,
 ) -> Result<Vec<Account>, ServedError> {
-    let failed = |error: import::ImportError| ServedError::Other(error.to_string());
     let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
     let folder = Scratch::new()?;
     let plan = Plan { graph: graph.clone(), posts: Vec::new(), seed: world::chance() };
     let state = folder.path().join("people");
-    let phases = Phases::open(plan, &urls, "", &state, AT_ONCE).map_err(failed)?;
+    let phases = Phases::open(plan, &urls, "", &state, AT_ONCE)?;
     let mut phases = phases.with_operator_token(Some(cluster.token.clone()));
     // It shows itself how far it is.
     progress.clear();
-    phases.run().await.map_err(failed)?;
+    phases.run().await?;
     Ok(phases.accounts().values().cloned().collect())
 }
 

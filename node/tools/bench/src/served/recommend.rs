@@ -1,15 +1,13 @@
-//! `roost bench recommend`: recall@10 of people and of posts on held-out data, and the latency of recommendations.
+//! `roost-bench recommend`: recall@10 of people and of posts on held-out data, and the latency of recommendations.
 //!
 //! Recall is the share of a person's held-out items that are among the ten recommended, averaged over people.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use axum::http::Method;
 use clap::Args;
-use csv_import::{Form, Table, TableError};
 use entity::Time;
 use entity::digest::sha256;
 use serde_json::{Value, json};
@@ -19,6 +17,7 @@ use super::load::{Request, all, during};
 use super::spawned::Spawned;
 use super::target::{ServedError, Target};
 use crate::figure::{Figure, as_float};
+use crate::import::input;
 use crate::progress::Progress;
 
 /// A friendship is held out if the first byte of its digest is below this: a fifth of them.
@@ -44,7 +43,7 @@ pub(crate) struct Recommend {
     /// Friendships, two numbers in each line. Each is a follow in both directions; a fifth is held out.
     #[arg(long, value_name = "FILE", required_unless_present = "ratings")]
     follows: Option<PathBuf>,
-    /// A table with numbers in its columns `user`, `item` and `at` (seconds since 1970). Each row is a view of a post.
+    /// A CSV file with numbers in its columns `user`, `item` and `at` (seconds since 1970). Each row is a view of a post.
     #[arg(long, value_name = "FILE")]
     ratings: Option<PathBuf>,
     /// Ratings from this time on are held out. The others have to be of the year before it.
@@ -73,8 +72,8 @@ struct Accounts(BTreeMap<u64, Value>);
 impl Recommend {
     /// Measures.
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
-        let follows = self.follows.as_deref().map(friendships).transpose()?;
-        let ratings = self.ratings.as_deref().map(ratings).transpose()?;
+        let follows = self.follows.as_deref().map(input::edges).transpose()?;
+        let ratings = self.ratings.as_deref().map(input::ratings).transpose()?;
         let mut figures = Vec::new();
         if let Some(follows) = follows {
             figures.extend(self.people(&follows, progress).await?);
@@ -275,36 +274,4 @@ fn numbers(answer: &Value) -> impl Iterator<Item = u64> {
         let name = it["person"]["handle"].as_str().or(it["post"]["body"].as_str())?;
         name.split_once('_')?.1.parse().ok()
     })
-}
-
-/// The numbers of a line, which must have `N`.
-fn parse<'a, const N: usize>(
-    fields: impl Iterator<Item = &'a str>,
-    file: &Path,
-    line: u64,
-) -> Result<[u64; N], ServedError> {
-    let numbers: Option<Vec<u64>> = fields.map(|it| it.parse().ok()).collect();
-    let wrong =
-        || ServedError::Other(format!("{}, line {line}: expected {N} numbers", file.display()));
-    numbers.and_then(|it| it.try_into().ok()).ok_or_else(wrong)
-}
-
-fn friendships(file: &Path) -> Result<Vec<[u64; 2]>, ServedError> {
-    let text = fs::read_to_string(file);
-    let text = text.map_err(|error| ServedError::Other(format!("{}: {error}", file.display())))?;
-    (1..).zip(text.lines()).map(|(line, it)| parse(it.split_whitespace(), file, line)).collect()
-}
-
-/// User, item and time of each row, the oldest first.
-fn ratings(file: &Path) -> Result<Vec<[u64; 3]>, ServedError> {
-    let (names, unreadable) =
-        (["user", "item", "at"], |it: TableError| ServedError::Other(it.to_string()));
-    let mut table = Table::open(file, &names, Form::default()).map_err(unreadable)?;
-    let columns: Result<Vec<usize>, _> = names.iter().map(|it| table.column(it)).collect();
-    let (columns, mut ratings) = (columns.map_err(unreadable)?, Vec::<[u64; 3]>::new());
-    while let Some(row) = table.next_row().map_err(unreadable)? {
-        ratings.push(parse(columns.iter().map(|it| row.field(*it)), file, row.line())?);
-    }
-    ratings.sort_by_key(|it| it[2]);
-    Ok(ratings)
 }

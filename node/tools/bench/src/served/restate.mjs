@@ -1,4 +1,4 @@
-// The counter that Restate runs for `roost bench durable`. As a probe of roost, it stores a value and counts its writes.
+// The counter that Restate runs for `roost-bench durable`. As a probe of roost, it stores a value and counts its writes.
 // The only argument is the port.
 
 import { createServer } from 'node:http2';

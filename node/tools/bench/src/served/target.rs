@@ -12,8 +12,10 @@ use serde_json::json;
 
 use super::map::{Map, Until};
 use super::members::Members;
+use super::program::roost;
 use super::spawned::Spawned;
 use super::{etcd, restate};
+use crate::import::ImportError;
 use crate::progress::Progress;
 
 /// Which cluster is measured.
@@ -38,7 +40,7 @@ pub(super) struct Target {
     #[arg(long, value_name = "NUMBER", default_value_t = 8, requires = "spawn",
           value_parser = clap::value_parser!(u32).range(1..=256))]
     shards: u32,
-    /// The roost program that the temporary cluster runs, to compare builds [default: this one]
+    /// The roost program that the temporary cluster runs, to compare builds [default: the one beside this program]
     #[arg(long, value_name = "FILE", requires = "spawn")]
     program: Option<PathBuf>,
     /// Environment variables of the temporary cluster.
@@ -68,6 +70,9 @@ pub enum ServedError {
     /// The request for the cluster's layout failed.
     #[error(transparent)]
     Api(#[from] ApiError),
+    /// A data set cannot be read or imported.
+    #[error(transparent)]
+    Import(#[from] ImportError),
     /// The cluster's answer has an unknown format.
     #[error("the node runs another release: {0}")]
     Answer(#[from] serde_json::Error),
@@ -127,7 +132,7 @@ impl Target {
         let spawned = match self.spawn {
             Some(count) => {
                 progress.begin(format!("starting {}", nodes(count)));
-                let program = self.program.clone().map_or_else(std::env::current_exe, Ok)?;
+                let program = self.program.clone().map_or_else(roost, Ok)?;
                 Some(Spawned::start(&program, count, self.shards, &self.variables).await?)
             }
             None => None,

@@ -15,6 +15,7 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 use video::NICENESS;
 
+use super::program::roost;
 use super::spawned::Spawned;
 use super::target::{Cluster, ServedError, Target, register};
 use crate::figure::Figure;
@@ -118,7 +119,7 @@ impl Uploader {
         clip: &Path,
     ) -> Result<(Duration, Duration, Vec<Rendition>), ServedError> {
         let began = Instant::now();
-        let mut put = Command::new(std::env::current_exe()?);
+        let mut put = Command::new(roost()?);
         put.args(["files", "put", "--to", &self.url, "--token-file"]).arg(&self.token).arg(clip);
         let video = String::from_utf8_lossy(&said(&mut put).await?.stdout).trim().to_owned();
         let mut playable = None;

@@ -10,7 +10,7 @@ use local_cluster::{Ports, Process, command, memory_bytes};
 use tokio::time::{Instant, sleep};
 
 use super::latency::Latencies;
-use super::program::locate;
+use super::program::{locate, roost};
 use crate::figure::as_float;
 use crate::scratch::Scratch;
 
@@ -58,8 +58,8 @@ impl Pair {
         let mut pair = Self::new()?;
         for device in 0..2 {
             fs::write(pair.path(device, "token"), token)?;
-            let mut roost = command(std::env::current_exe()?);
-            pair.start(roost.args(["sync", "files", "--watch", "--to", &urls.join(",")]))?;
+            let mut sync = command(roost()?);
+            pair.start(sync.args(["sync", "files", "--watch", "--to", &urls.join(",")]))?;
         }
         Ok(pair)
     }

@@ -1,4 +1,4 @@
-//! Scenarios of `roost bench keys`. Each has a cluster of its own.
+//! Scenarios of `roost-bench keys`. Each has a cluster of its own.
 
 use std::cell::Cell;
 use std::path::PathBuf;

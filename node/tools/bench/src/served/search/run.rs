@@ -1,4 +1,4 @@
-//! `roost bench search`: its options, and its measurements.
+//! `roost-bench search`: its options, and its measurements.
 
 use std::num::NonZero;
 use std::path::PathBuf;

@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use csv_import::Form;
-
+use crate::import::input;
 use crate::served::ServedError;
 
 /// Texts with one word at least.
@@ -12,8 +11,7 @@ pub(super) struct Texts(Vec<String>);
 impl Texts {
     /// Reads the column `post` of a table.
     pub(super) fn read(file: &Path) -> Result<Self, ServedError> {
-        let texts = import::texts::read(file, Form::default(), usize::MAX);
-        let mut texts = texts.map_err(|error| ServedError::Other(error.to_string()))?;
+        let mut texts = input::posts(file, usize::MAX)?;
         texts.retain(|it| it.contains(char::is_alphanumeric));
         if texts.is_empty() {
             Err(ServedError::Other("the table has no texts".to_owned()))

@@ -1,4 +1,4 @@
-//! Command line and cases of `roost bench site`. Latency counts from the due time of a request to its reply.
+//! Command line and cases of `roost-bench site`. Latency counts from the due time of a request to its reply.
 
 use std::collections::BTreeMap;
 use std::hint::black_box;

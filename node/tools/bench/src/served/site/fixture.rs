@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Method;
-use import::{Account, Graph};
 use serde_json::json;
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
 use super::requests::{Callers, MEMBERS, Member, ONLINE_MAX, text};
+use crate::import::{Account, Graph};
 use crate::progress::Progress;
 use crate::served::audience::Audience;
 use crate::served::chat::gather;
