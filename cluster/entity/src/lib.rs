@@ -41,6 +41,8 @@
 //! | [`setting`]      | settings of services                                                                        |
 //! | [`service`]      | service definition: entities, routes, channels, settings                                    |
 
+#![warn(missing_docs)]
+
 extern crate self as entity;
 
 mod active;

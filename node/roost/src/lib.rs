@@ -57,6 +57,8 @@
 //! | `foundationdb` | `FoundationDB` as the ledger; building it needs libclang |
 //! | `mimalloc` (default) | the global allocator; turn it off to set your own |
 
+#![warn(missing_docs)]
+
 #[cfg(feature = "mimalloc")]
 mod allocator;
 mod app;
