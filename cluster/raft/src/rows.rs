@@ -19,7 +19,6 @@ pub struct ShardRows<'a> {
     prefix: Prefix,
 }
 
-#[expect(clippy::missing_errors_doc, reason = "they are those of the engine")]
 impl<'a> ShardRows<'a> {
     /// The rows that a group has of a shard.
     pub fn new(engine: &'a dyn Engine, group: GroupId, shard: ShardId) -> Self {

@@ -127,7 +127,6 @@ impl<R: Read> Read for Summed<R> {
     }
 }
 
-#[expect(clippy::missing_errors_doc, reason = "they are those of the file")]
 impl<W: Read + Write + Seek> Writer<W> {
     /// Begins in an empty file, which has no valid header until it is finished.
     pub fn new(mut to: W) -> io::Result<Self> {

@@ -1,5 +1,4 @@
 //! Addresses of devices and people, checked as far as that is possible without asking a provider.
-#![expect(missing_docs, reason = "rkyv does not document the fields that it generates for an enum")]
 
 use base::jobs::api::QueueId;
 use entity::data;

@@ -5,8 +5,6 @@
 //! - `node`: the command line of a single node
 //! - `dev`: a whole cluster under `roost dev`
 
-#![expect(clippy::missing_errors_doc, reason = "all errors are those of the operating system")]
-
 mod dev;
 mod node;
 mod ports;

@@ -73,7 +73,6 @@ const UNITS: [(&str, &str); 6] = [
     Clone, Copy, Debug, Default, Deserialize, Eq, JsonSchema, Ord, PartialEq, PartialOrd, Serialize,
 )]
 #[serde(rename_all = "lowercase")]
-#[expect(missing_docs, reason = "those of Prometheus")]
 pub enum MetricKind {
     Counter,
     #[default]

@@ -79,7 +79,6 @@ pub struct Event {
 )]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "LogLevel")]
-#[expect(missing_docs, reason = "the usual levels")]
 pub enum Level {
     Trace,
     Debug,
@@ -93,7 +92,6 @@ pub enum Level {
 #[derive(Clone, Copy, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "SpanKind")]
-#[expect(missing_docs, reason = "those of OpenTelemetry")]
 pub enum Kind {
     Internal,
     Server,

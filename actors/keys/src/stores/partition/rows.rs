@@ -1,6 +1,5 @@
 //! Tables of a partition. Most keys begin with the id of a database's space or of a collection, so that either is dropped by
 //! naming its id as garbage.
-#![expect(missing_docs, reason = "rkyv does not document the fields that it generates for an enum")]
 
 use std::borrow::Cow;
 use std::fmt;
