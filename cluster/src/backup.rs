@@ -1,9 +1,9 @@
 //! Consistent cut: the rows of all shards at one moment, made from a snapshot of each and the records after it.
 //!
-//! A record that handles an envelope is later than the one that sent it. So the records up to any time handle nothing
-//! that was not sent. Acknowledgements carry no time, though: a sender may have removed an envelope by then that its
-//! receiver, by its own clock, handles only afterwards. The outboxes are therefore rebuilt from what the receivers have
-//! handled.
+//! A record that handles an envelope is always later than the record that sent it, so the records up to any time never
+//! handle an unsent envelope. Acknowledgements carry no time, though: by the time of the cut a sender may have removed
+//! an envelope that its receiver, by its own clock, handles only later. The outboxes are therefore rebuilt from what
+//! the receivers have handled.
 
 use std::collections::BTreeMap;
 
@@ -15,27 +15,27 @@ use crate::record::{Fence, Record, Write};
 use crate::slots::ShardId;
 use crate::storage::{self, Class};
 
-/// A place in the log of a shard, with what it takes to judge the fences of the entries behind it.
+/// A position in a shard's log, with the state needed to check the fences of later entries.
 #[data]
 #[derive(Copy, Default)]
 pub struct Position {
     /// Index of the last entry.
     pub index: u64,
-    /// The activation there, and its last record.
+    /// The activation at that entry, and its last record.
     pub fence: Fence,
     /// Time of the last record.
     pub time: Time,
 }
 
-/// The earliest time at which snapshots can be cut, from the time of each shard *after all* were taken: every envelope that
-/// a snapshot lacks was handled by then.
+/// The earliest valid time for a cut, given the time of each shard *after all* snapshots were taken. Every envelope
+/// that a snapshot lacks was handled by then.
 pub fn earliest_cut(times: impl IntoIterator<Item = Time>) -> Time {
     let times = times.into_iter();
     if probe::mutant!(CutBeforeSnapshots) { times.min() } else { times.max() }.unwrap_or_default()
 }
 
-/// A cut at one time. It reads the records of all shards twice: [`Cut::note`], then [`Cut::writes`]. The rows of a snapshot
-/// are records without a time.
+/// A consistent cut at one time. It makes two passes over the records of all shards: [`Cut::note`], then
+/// [`Cut::writes`]. The rows of a snapshot count as records without a time.
 #[derive(Debug)]
 pub struct Cut {
     at: Time,
@@ -45,33 +45,31 @@ pub struct Cut {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Link {
-    /// Number of the first envelope that is there.
+    /// Number of the first envelope that is still available.
     first: Option<u64>,
     sent: u64,
     handled: LinkIn,
 }
 
-/// A link on which a message would be lost or doubled: the records are not those of one history.
+/// A link on which a message would be lost or duplicated, because the records are not from one history.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct BrokenLink {
-    /// Its sender.
     pub from: ShardId,
-    /// Its receiver.
     pub to: ShardId,
 }
 
 impl Cut {
-    /// A cut that has the records up to `at`.
+    /// A cut that includes the records up to `at`.
     pub fn new(at: Time) -> Self {
         Self { at, links: BTreeMap::new() }
     }
 
-    /// Whether a record belongs to it.
+    /// Whether the cut includes a record.
     pub fn has(&self, record: &Record) -> bool {
         record.time <= self.at
     }
 
-    /// Notes what the next record of a shard sends and handles.
+    /// First pass: tracks the envelopes that the next record of a shard sends and handles.
     pub fn note(&mut self, shard: ShardId, record: &Record) {
         if !self.has(record) {
             return;
@@ -94,11 +92,8 @@ impl Cut {
         }
     }
 
-    /// Checks that every envelope that was sent is handled or there, and none is handled that was not sent.
-    ///
-    /// # Errors
-    ///
-    /// The first link of which that is not true.
+    /// Checks that every sent envelope is either handled or still available, and that no unsent one is handled. Fails
+    /// with the first link that violates this.
     pub fn check(&self) -> Result<(), BrokenLink> {
         let is_whole = |Link { first, sent, handled: LinkIn { handled, messages } }: Link| {
             let is_next_there = handled < sent && first.is_some_and(|it| it <= handled + 1);
@@ -108,7 +103,7 @@ impl Cut {
         broken.map_or(Ok(()), |(&(from, to), _)| Err(BrokenLink { from, to }))
     }
 
-    /// What the next record of a shard writes in a cluster of another `incarnation`.
+    /// Second pass: the writes of the next record of a shard, rewritten for a cluster of another `incarnation`.
     pub fn writes(&self, shard: ShardId, record: Record, incarnation: u64) -> Vec<Write> {
         if !self.has(&record) {
             return Vec::new();

@@ -1,7 +1,7 @@
 //! Conformance suite for ledgers.
 //!
-//! A case gets a shard in which nothing has happened, drives it from one or two nodes, and panics
-//! where the ledger breaks its promise. Run [`CASES`] against each implementation.
+//! Each case gets an empty shard, drives it from one or two nodes, and panics if the ledger violates its contract. Run
+//! [`CASES`] against each implementation.
 
 use bytes::Bytes;
 use entity::Time;
@@ -10,10 +10,10 @@ use entity::transaction::{Order, Range, Read, Want};
 use crate::ledger::{Completion, Fetched, Ledger};
 use crate::record::{Fence, Record, Write};
 
-/// How often a case lets time pass for one completion.
+/// Most times that a case advances time while it waits for one completion.
 const SETTLINGS_MAX: usize = 2_000;
 
-/// A shard that a case can work on from two nodes.
+/// Test fixture: one shard that a case can access from two nodes.
 pub trait Bench {
     /// The shard as node 0 or 1 sees it.
     fn node(&mut self, node: u32) -> Box<dyn Ledger + '_>;
@@ -22,7 +22,7 @@ pub trait Bench {
     fn settle(&mut self);
 }
 
-/// A ledger that a bench lends.
+/// Lets a fixture lend its ledger by reference.
 impl<L: Ledger + ?Sized> Ledger for &mut L {
     fn claim(&mut self) {
         L::claim(self);
@@ -56,7 +56,6 @@ impl<L: Ledger + ?Sized> Ledger for &mut L {
 /// A named conformance case.
 pub type Case = (&'static str, fn(&mut dyn Bench));
 
-/// All conformance cases.
 pub const CASES: &[Case] = &[
     ("a claim begins a higher activation", claims_rise),
     ("records commit in sequence and can be read", records_commit),

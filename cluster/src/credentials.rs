@@ -1,4 +1,4 @@
-//! Sealed credentials of the shards: sealing them under the current key, and the list of those that no key opens.
+//! Sealed credentials of the shards: resealing under the current key, and listing those that no key opens.
 
 use data_encoding::HEXLOWER;
 use entity::route::INVALID_INPUT;
@@ -103,7 +103,7 @@ pub(crate) fn cursor(shard: ShardId, from: &[u8]) -> String {
     HEXLOWER.encode(&[&shard.to_bytes()[..], from].concat())
 }
 
-/// The shard and the key at which a cursor goes on.
+/// Parses a cursor into the shard and the key at which to resume.
 pub fn read_cursor(text: &str) -> Option<(ShardId, Vec<u8>)> {
     let bytes = HEXLOWER.decode(text.as_bytes()).ok()?;
     let mut rest = &bytes[..];

@@ -1,4 +1,4 @@
-//! Messages on their way between shards.
+//! Envelopes: the format of messages between shards.
 
 use bytes::Bytes;
 use entity::header::{Content, open, seal};
@@ -20,11 +20,11 @@ pub struct Envelope {
     pub incarnation: u64,
     /// The sending shard.
     pub from: u32,
-    /// Counts the link's envelopes from 1.
+    /// Sequence number on the link, from 1.
     pub number: u64,
     /// Time of the record that sent it. Records that handle it are later.
     pub time: Time,
-    /// What is in it, in the order of sending.
+    /// The messages, in the order of sending.
     pub parcels: Vec<Parcel>,
     /// The contexts of sampled parcels, by their index.
     pub traces: Vec<(u32, Trace)>,
@@ -49,24 +49,24 @@ impl From<EnvelopeV1> for Envelope {
 /// One command to one or many entities of a kind.
 #[data]
 pub struct Parcel {
-    /// Who sent it.
+    /// The sending entity.
     pub from: Address,
     /// Kind of the receivers.
     pub kind: u16,
-    /// Which command.
+    /// Tag of the command.
     pub command: u16,
     /// The encoded command.
     pub body: Vec<u8>,
     /// Encoded keys of the receivers.
     pub targets: Vec<Vec<u8>>,
-    /// What comes back on a refusal instead of a dead letter.
+    /// The command that the sender gets on a refusal, instead of a dead letter.
     pub refused: Option<Refused>,
 }
 
 /// A command that goes back to the sender when its message was refused.
 #[data]
 pub struct Refused {
-    /// Which command.
+    /// Tag of the command.
     pub command: u16,
     /// The encoded command.
     pub body: Vec<u8>,
@@ -75,11 +75,11 @@ pub struct Refused {
 /// A message that was not handled, and why.
 #[data]
 pub struct DeadLetter {
-    /// Who sent it: another entity, or the entity itself by a wake-up.
+    /// The sender: another entity, or the receiver itself for a wake-up.
     pub from: Address,
-    /// To whom.
+    /// The receiver.
     pub to: Address,
-    /// Which command.
+    /// Tag of the command.
     pub command: u16,
     /// The encoded command.
     pub body: Vec<u8>,
@@ -105,17 +105,13 @@ impl Envelope {
         seal(Content::Envelope, version, &payload).into()
     }
 
-    /// Reads what [`Envelope::seal`] made.
-    ///
-    /// # Errors
-    ///
-    /// [`RecordError`]; damage anywhere is found.
+    /// Decodes the output of [`Envelope::seal`]. The checksum detects corruption anywhere in it.
     pub fn open(bytes: &[u8]) -> Result<Self, RecordError> {
         let (_, payload) = open(Content::Envelope, bytes).map_err(RecordError::Header)?;
         Self::decode(payload).map_err(RecordError::Data)
     }
 
-    /// How many messages are in it.
+    /// The number of messages, counted by receiver.
     pub fn messages(&self) -> usize {
         self.parcels.iter().map(|parcel| parcel.targets.len()).sum()
     }
@@ -182,7 +178,7 @@ mod tests {
         bytes.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
     }
 
-    /// What is stored and sent by the executor itself never changes: a change is another layout.
+    /// The executor's own stored and sent formats never change: a change needs a new layout version.
     #[test]
     fn stored_and_sent_bytes_do_not_change() {
         let record = Record {

@@ -1,10 +1,10 @@
 //! Event log of a shard, as consumers outside handlers read it.
 //!
 //! Every event that an entity of the shard publishes is appended to the log, in the record that publishes it. The log
-//! is a stream of the shard: nodes follow it as they follow streams of entities ([`crate::stream`]). A consumer reads
-//! from a position of its own and stores how far it has come, so it gets every event at least once; (shard, offset)
-//! names an event. The log is kept for a time and up to a size. A consumer that has fallen behind that finds the first
-//! offset later than the one it asked for, and has to rebuild from tables.
+//! is a stream of the shard, which nodes follow like the streams of entities ([`crate::stream`]). Each consumer stores
+//! its own position, so it gets every event at least once; (shard, offset) identifies an event. Retention is limited by
+//! age and size. A consumer that has fallen behind the retention gets a later first offset than it asked for, and has
+//! to rebuild from tables.
 
 use entity::kind::Offset;
 use entity::{Address, Command, Key, Kind, Never, Query, Setting, Time, data, refusals};
@@ -13,7 +13,7 @@ use crate::operator::Shards;
 use crate::slots::ShardId;
 use crate::stream::StreamId;
 
-/// Which stream of a shard the event log is.
+/// Stream tag of a shard's event log.
 pub const EVENT_LOG: u8 = 1;
 
 /// Most events in one answer to [`ReadEvents`].

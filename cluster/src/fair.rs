@@ -1,4 +1,4 @@
-//! Self-clocked fair queuing: flows take turns by what their work has cost, and each keeps its own order.
+//! Self-clocked fair queuing: flows take turns according to the cost of their work, and each flow is FIFO.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -70,7 +70,7 @@ impl<F: Copy + Ord, T> FairQueue<F, T> {
         }
     }
 
-    /// Puts off the next turn of a flow by what one of its items has cost.
+    /// Delays the next turn of a flow by the cost of one of its items.
     pub fn charge(&mut self, flow: F, cost: Duration) {
         if self.flows.len() > 1
             && let Some((tag, _)) = self.flows.get_mut(&flow)

@@ -25,7 +25,6 @@ impl ReadEntity {
 /// only its `Default` or an upgrade could show.
 #[data(secret)]
 pub struct EntityContents {
-    /// Its shard.
     pub shard: u32,
     /// Since when it is quarantined.
     pub quarantined_at: Option<Time>,
@@ -53,9 +52,8 @@ pub struct TablePage {
 /// Searches the next dead letters of a shard for those from or to an entity.
 #[data]
 pub struct FindDeadLetters {
-    /// The entity.
     pub entity: Address,
-    /// The search begins behind this letter.
+    /// The search begins after this dead letter.
     pub after: Id,
 }
 
@@ -71,6 +69,6 @@ impl Query for FindDeadLetters {
 pub struct FoundDeadLetters {
     /// Oldest first.
     pub letters: Vec<(Id, DeadLetter)>,
-    /// Where to go on (`after`), when there may be more.
+    /// The cursor for the next search (`after`), if there may be more.
     pub next: Option<Id>,
 }

@@ -9,20 +9,18 @@ use entity::{Address, Data, DataError, Release, data};
 use crate::record::Write;
 use crate::storage;
 
-/// The header of a journal. It is there as long as any part is.
+/// The header of a journal. It exists as long as any part does.
 #[data]
 pub struct Header {
-    /// The entity that has it.
     pub entity: Address,
-    /// What the parts mean.
     pub state: State,
 }
 
-/// What the parts of a journal mean.
+/// The meaning of a journal's parts.
 #[data]
 #[derive(Copy)]
 pub enum State {
-    /// Nothing: the next leader removes them.
+    /// They are invalid, and the next leader removes them.
     Void,
     /// They are writes of a command that has committed. The record that applies a part removes it.
     Committed,
@@ -52,11 +50,7 @@ pub(crate) fn pack(
     (!part.is_empty()).then(|| Part(part).encoded(Release::NEWEST))
 }
 
-/// The writes of a part, with `prefix` before each key.
-///
-/// # Errors
-///
-/// The bytes are no part.
+/// Decodes the writes of a part, with `prefix` before each key.
 pub fn unpack(prefix: &[u8], part: &[u8]) -> Result<impl Iterator<Item = Write>, DataError> {
     let rows = Part::decode(part)?.0.into_iter();
     Ok(rows

@@ -1,4 +1,4 @@
-//! The port through which the executor knows its shard.
+//! Ledger: the executor's interface to the durable log and rows of its shard.
 
 use bytes::Bytes;
 use entity::Time;
@@ -8,23 +8,23 @@ use crate::record::{Fence, Record};
 
 /// The durable history and state of one shard, as one node sees it.
 ///
-/// There are three: replicated by Raft, in `FoundationDB`, and in memory. None blocks: what takes time is started
-/// here and ends as a [`Completion`]. [`crate::conformance`] specifies them.
+/// There are three implementations: replicated by Raft, in `FoundationDB`, and in memory. No method blocks: slow
+/// operations are started here and end as a [`Completion`]. [`crate::conformance`] specifies the behaviour.
 pub trait Ledger {
     /// Asks to take the shard over. Ends as [`Completion::Claimed`] or [`Completion::NotClaimed`].
     fn claim(&mut self);
 
-    /// Whether a small record with so many commands should stay open, because it could not leave yet. The ledger wakes its
-    /// caller when that has changed, as it does for a completion.
+    /// Whether a small record with this many commands should stay open, because it could not be replicated yet anyway.
+    /// The ledger wakes its caller when that has changed, as it does for a completion.
     fn is_gathering(&mut self, _commands: usize) -> bool {
         false
     }
 
-    /// Hands a record over. Ends as [`Completion::Committed`], [`Completion::Lost`] or
-    /// [`Completion::Unknown`], in any order among several.
+    /// Proposes a record. Ends as [`Completion::Committed`], [`Completion::Lost`] or [`Completion::Unknown`].
+    /// Completions of several records may arrive in any order.
     fn commit(&mut self, record: Record);
 
-    /// Asks for proof that no other activation has begun when the call was made: a read index. Ends as
+    /// Requests proof that no other activation had begun at the time of the call: a read index. Ends as
     /// [`Completion::Barrier`].
     fn barrier(&mut self, ticket: u64);
 
@@ -37,14 +37,14 @@ pub trait Ledger {
     /// Brings committed rows into memory. Ends as [`Completion::Fetched`] or [`Completion::Unreadable`].
     fn fetch(&mut self, ticket: u64, want: Want);
 
-    /// Hints that rows will soon be read. Nothing ends for it.
+    /// Hints that rows will soon be read. It has no completion.
     fn prefetch(&self, _keys: &mut dyn Iterator<Item = Bytes>) {}
 
-    /// What ended since the last call.
+    /// Takes the next completion, if there is one.
     fn poll(&mut self) -> Option<Completion>;
 }
 
-/// The end of what a [`Ledger`] was asked for.
+/// The result of an asynchronous operation of a [`Ledger`].
 ///
 /// A completion may belong to an activation that is already over: fences and tickets identify it.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -52,47 +52,37 @@ pub enum Completion {
     /// The shard is taken over: every record of earlier activations has been applied here, and none
     /// can follow.
     Claimed {
-        /// Number of the new activation, above all before it.
+        /// Number of the new activation, higher than all earlier ones.
         activation: u64,
         /// Time of the last record.
         time: Time,
     },
-    /// Another node has it.
+    /// Another node leads the shard.
     NotClaimed,
-    /// The record of this fence, and so all of its activation before it, is durable and applied here.
-    Committed {
-        /// Which record.
-        fence: Fence,
-    },
+    /// The record with this fence is durable and applied here, and so are all earlier records of its activation.
+    Committed { fence: Fence },
     /// The record was refused, mostly because another activation has begun. It has no effect.
-    Lost {
-        /// Which record.
-        fence: Fence,
-    },
-    /// It may or may not become durable.
-    Unknown {
-        /// Which record.
-        fence: Fence,
-    },
+    Lost { fence: Fence },
+    /// The record may or may not become durable.
+    Unknown { fence: Fence },
     /// A barrier ended.
     Barrier {
-        /// Which one.
+        /// The ticket passed to [`Ledger::barrier`].
         ticket: u64,
         /// Whether this activation was still the current one.
         holds: bool,
     },
-    /// Rows are here.
+    /// A fetch has completed.
     Fetched {
-        /// Which request.
+        /// The ticket passed to [`Ledger::fetch`].
         ticket: u64,
-        /// What was there.
         rows: Fetched,
     },
-    /// What was to be fetched cannot be read. The activation is over: another copy may have it.
+    /// The requested rows cannot be read. The activation ends, because another replica may have them.
     Unreadable,
 }
 
-/// What [`Ledger::fetch`] found.
+/// The result of [`Ledger::fetch`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Fetched {
     /// For [`Want::Row`].

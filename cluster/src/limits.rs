@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-/// Most requests that wait in one shard. More are refused `overloaded`: at 100,000 commands a second
-/// this is 80 ms of work, longer than which a caller had better go elsewhere.
+/// Most requests that wait in one shard. More are refused with `overloaded`: at 100,000 commands a second this is 80 ms
+/// of work, beyond which a caller should back off.
 pub const QUEUE_MAX: usize = 8_192;
 
-/// A full queue still takes requests whose caller and entity hold less than one part in this many.
+/// A full queue still admits requests whose caller and entity hold less than `1 / QUEUE_RESERVED` of it.
 pub const QUEUE_RESERVED: usize = 128;
 
 /// What a byte of a record costs its caller in the fair queue, in nanoseconds: about the CPU time of three replicas.
@@ -16,24 +16,24 @@ pub const LOG_BYTE_NANOS: u64 = 20;
 /// A step begins no further work when its handlers have taken this long, so that consensus and other shards get the thread.
 pub const STEP_TIME: Duration = Duration::from_millis(1);
 
-/// After a handler has taken this long, it and its entity run beside the shard.
+/// After a handler has taken this long, it and its entity run detached from the shard's thread.
 pub const HANDLER_SLOW: Duration = Duration::from_millis(5);
 
-/// What the two changes of threads add to such a run on a busy machine.
+/// The latency that two thread switches add to a detached run on a busy machine.
 pub const DETACH_OVERHEAD: Duration = Duration::from_micros(250);
 
-/// How much older than its shard's last record the time of a detached run is taken to be at most.
+/// The assumed bound on how far the time of a detached run lags behind its shard's last record.
 pub const DETACHED_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// Most commands in one record.
 pub const BATCH_COMMANDS_MAX: usize = 512;
 
-/// A record is closed above this many bytes. What one command can do, its head and its reply, and
-/// what is removed on the way, fit on top of it.
+/// A record is closed above this many bytes. The effects, head and reply of one more command, and pending removals, fit
+/// on top of that.
 pub const BATCH_BYTES: usize = 128 * 1024;
 
-/// A record with fewer commands waits while another one is in flight, and gathers more: what a record
-/// costs on three nodes is many times what a small command costs.
+/// A record with fewer commands keeps batching while another one is in flight: replicating a record to three nodes
+/// costs many times as much as a small command.
 pub const BATCH_COMMANDS_EAGER: usize = 64;
 
 /// Size at which a record is proposed at once, however few its commands, in bytes.
@@ -52,7 +52,8 @@ pub const JOURNAL_STEP_PARTS: usize = 4;
 /// A command that allows bulk writes gets a journal if its rows would fill more parts.
 pub const JOURNAL_ABOVE_PARTS: usize = 8;
 
-/// For how long volatile entities stay suspended after the last request for that: the change of the leader may fail.
+/// How long volatile entities stay suspended after the last request to suspend them. It expires because the transfer of
+/// leadership may fail.
 pub const SUSPENSION_TTL: Duration = Duration::from_secs(3);
 
 /// Most commands handled in one step, so that the shards of a node get their turns.
@@ -68,34 +69,33 @@ pub const IDEMPOTENCY_KEY_TTL: Duration = Duration::from_hours(24);
 /// own entities share one.
 pub const OUTSIDE_KEYS_MAX: u32 = 10_000;
 
-/// How old a command of ours may be when it is executed.
+/// Greatest age at which an internal command is still executed.
 pub const COMMAND_AGE_MAX: Duration = Duration::from_mins(2);
 
 /// How far the clock of a sender may be ahead of a shard. Commands from a later future are refused.
 pub const SKEW_MAX: Duration = Duration::from_mins(1);
 
-/// How long a reply to a command of ours is kept when it is not acknowledged: as long as a repeat
-/// could be executed.
+/// How long an unacknowledged reply to an internal command is kept: as long as a repeat could be executed.
 pub const INSIDE_KEPT: Duration = Duration::from_mins(3);
 
 /// Most commands of one sender to one shard that are not acknowledged.
 pub const SENDER_WINDOW: u64 = 16_384;
 
-/// Acknowledged replies and envelopes are removed by the next record, or by one of their own when
-/// this many have gathered.
+/// Acknowledged replies and envelopes are removed by the next record, or by a record of their own once this many have
+/// accumulated.
 pub const REMOVALS_GATHERED_MAX: usize = 512;
 
 /// Bytes in the outbox above which a shard refuses commands from outside. Its mailboxes may hold as much, and so may
 /// the messages that a quarantine parks for one key.
 pub const OUTBOX_BYTES_SOFT: usize = 16 * 1024 * 1024;
 
-/// Bytes in the outbox above which a shard handles only messages that send nothing themselves, but
-/// for [`LET_THROUGH`]. Four times the soft limit: full of what commands have sent, it still answers. The
-/// parked messages of all keys may be as many bytes.
+/// Bytes in the outbox above which a shard handles only messages that send nothing themselves, except for
+/// [`LET_THROUGH`]. It is four times the soft limit, so that a shard whose outbox was filled by commands can still
+/// respond to messages. The parked messages of all keys may be as many bytes.
 pub const OUTBOX_BYTES_HARD: usize = 4 * OUTBOX_BYTES_SOFT;
 
-/// Messages that send some themselves and are handled in each [`RESEND_AFTER`] though the outbox is
-/// full: shards that are full of answers to each other would wait for each other for ever.
+/// Messages that may send further ones in each [`RESEND_AFTER`] although the outbox is full. Otherwise shards whose
+/// outboxes are full of responses to each other would deadlock.
 pub const LET_THROUGH: usize = 64;
 
 /// Most envelopes to one shard that are sent and not yet acknowledged.

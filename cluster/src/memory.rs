@@ -1,7 +1,7 @@
-//! A ledger in memory: nothing survives the process, and the script decides what goes wrong.
+//! In-memory ledger for tests, with scripted faults.
 //!
-//! One [`MemoryShard`] is the shard; each node that works on it has a [`Seat`]. Entries take their
-//! place in the log when they are handed over, and are applied in this order.
+//! A [`MemoryShard`] is the shared state, and each node accesses it through its own [`Seat`]. Entries are appended to
+//! the log when they are proposed, and are applied in that order.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,7 +13,7 @@ use entity::transaction::{Order, Range, Read, Want};
 use crate::ledger::{Completion, Fetched, Ledger};
 use crate::record::{Fence, Record};
 
-/// What happens to a record.
+/// The scripted outcome of a proposed record.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Fate {
     /// It commits at once.
@@ -28,7 +28,7 @@ pub enum Fate {
     Rival,
 }
 
-/// How reads behave.
+/// Whether reads hit memory or need a fetch.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Reads {
     /// Everything is in memory.
@@ -38,7 +38,7 @@ pub enum Reads {
     Cold,
 }
 
-/// Order in which the completions of one seat are delivered.
+/// Order in which the completions of one node are delivered.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum CompletionOrder {
     /// Oldest first.
@@ -52,7 +52,7 @@ pub enum CompletionOrder {
 #[derive(Clone, Debug, Default)]
 pub struct MemoryShard {
     rows: BTreeMap<Bytes, Bytes>,
-    /// Entries applied so far: the place of the next one in the log.
+    /// The number of applied entries, which is the log index of the next one.
     applied: u64,
     current: Fence,
     time: Time,
@@ -61,9 +61,7 @@ pub struct MemoryShard {
     seats: BTreeMap<u32, SeatState>,
     /// How long a fetch takes, in calls of [`MemoryShard::advance`].
     fetch_delay: u32,
-    /// How reads behave.
     pub reads: Reads,
-    /// Order of completions.
     pub completion_order: CompletionOrder,
     /// Every record applied, newest last, when [`MemoryShard::keep_history`] was called.
     history: Option<Vec<Record>>,
@@ -91,7 +89,6 @@ enum Content {
 }
 
 impl MemoryShard {
-    /// An empty shard.
     pub fn new() -> Self {
         Self::default()
     }
@@ -111,24 +108,24 @@ impl MemoryShard {
         self.history.get_or_insert_default();
     }
 
-    /// The records kept, oldest first, and forgets them.
+    /// Takes the recorded history, oldest first.
     pub fn take_history(&mut self) -> Vec<Record> {
         self.history.as_mut().map_or_default(std::mem::take)
     }
 
-    /// The shard as one node sees it. A node that restarts takes a seat with a new number.
+    /// The ledger of one node. A node that restarts uses a new number.
     pub fn seat(&mut self, number: u32) -> Seat<'_> {
         self.seats.entry(number).or_default();
         Seat { shard: self, number }
     }
 
-    /// What a seat has handed over and is not applied yet is lost on the way.
+    /// Drops the entries of a node that are not applied yet, as if they were lost in transit.
     pub fn drop_pending(&mut self, seat: u32) {
         self.log.retain(|entry| entry.seat != seat);
         self.apply_due();
     }
 
-    /// Lets a moment pass for what is delayed. Returns whether something still is.
+    /// Advances time by one tick. Returns whether anything is still delayed.
     pub fn advance(&mut self) -> bool {
         if let Some(first) = self.log.front_mut() {
             first.delay = first.delay.saturating_sub(1);
@@ -254,7 +251,7 @@ impl MemoryShard {
     }
 }
 
-/// A [`MemoryShard`] as one node sees it.
+/// One node's [`Ledger`] on a [`MemoryShard`].
 #[derive(Debug)]
 pub struct Seat<'a> {
     shard: &'a mut MemoryShard,

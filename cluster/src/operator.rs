@@ -1,8 +1,8 @@
 //! Operator interface of a shard: dead letters, quarantined entities and their pending work. See
 //! [`crate::stream`] for that of nodes.
 //!
-//! A shard looks like one more entity: of kind 0, named by its number. So whatever reaches an entity
-//! reaches a shard, by the same names, answers and routes. It obeys operators only.
+//! A shard is addressed like an entity of kind 0 whose key is its number, so it shares the request ids, answers and
+//! routes of entities. It accepts only operators.
 #![expect(missing_docs, reason = "rkyv does not document the fields that it generates for an enum")]
 
 use entity::kind::Kind;
@@ -16,7 +16,7 @@ use crate::inspect::FindDeadLetters;
 use crate::slots::ShardId;
 use crate::stream::{Positions, ReadStream};
 
-/// The family of shards.
+/// The kind under which shards are addressed.
 #[derive(Debug)]
 pub enum Shards {}
 
@@ -80,7 +80,7 @@ pub fn routes() -> Vec<Route> {
         ("/v2/operator/shards/{shard}/events", "/v2/operator/shards/{shard}/consumers");
     let consumer = "/v2/operator/shards/{shard}/consumers/{consumer}";
     vec![
-        // A dead letter is a message of any system.
+        // A dead letter may hold a message of any service.
         Route::query::<ListDeadLetters>(letters, shard)
             .item_cursor("id")
             .scope(Permission::ALL.auditing_access()),

@@ -1,9 +1,8 @@
 //! Replica placement: weighted rendezvous hashing, spread over regions and zones.
 //!
-//! Every node has a score for every shard; the highest scores win. A node that comes takes shards only
-//! for itself, and one that goes leaves only its own. Leaderships per node are bounded: with few
-//! shards the scores alone would have one node lead most of them. To lead another shard costs no
-//! copying.
+//! Every node has a score for every shard, and the highest scores win. So shards move only to a node that joins, and
+//! only from a node that leaves. Leaderships per node are bounded: with few shards the scores alone could make one node
+//! lead most of them. Changing the leader copies no data.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +11,7 @@ use crate::sharing::GroupId;
 use crate::slots::{META, ShardId};
 use crate::transport::NodeId;
 
-/// A node that can hold copies.
+/// A node that can hold replicas.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Candidate<'a> {
     node: NodeId,
@@ -21,20 +20,19 @@ pub struct Candidate<'a> {
 }
 
 impl<'a> Candidate<'a> {
-    /// A node with its zone and its weight; of weight 0 it holds nothing.
+    /// A node with its zone and its weight. With weight 0 it gets no replicas.
     pub fn new(node: NodeId, zone: &'a str, weight: u32) -> Self {
         Self { node, zone, weight }
     }
 
-    /// Which node it is.
     pub fn node(&self) -> NodeId {
         self.node
     }
 
     /// The higher, the better. With a weight of n it wins n times as often as with 1.
     ///
-    /// The usual formula is weight / -ln(u) for a u drawn evenly from (0, 1). A logarithm must not
-    /// differ from machine to machine: it is taken in whole numbers, of base 2.
+    /// The usual formula is weight / -ln(u) for a uniform u in (0, 1). The logarithm must be the same on every machine,
+    /// so it is computed in integers, to base 2.
     fn score(&self, shard: ShardId) -> u64 {
         let drawn = mix(mix(u64::from(shard.0)) ^ u64::from(self.node.0));
         let logarithm = 64 * ONE - log2(drawn | 1);
@@ -42,7 +40,7 @@ impl<'a> Candidate<'a> {
     }
 }
 
-/// The nodes by their claim to a shard, the best first. Nodes of weight 0 have none.
+/// The nodes by their score for a shard, the best first, without those of weight 0.
 pub fn rank<'a>(shard: ShardId, candidates: &[Candidate<'a>]) -> Vec<Candidate<'a>> {
     let mut ranked: Vec<_> = candidates.iter().filter(|it| it.weight > 0).cloned().collect();
     ranked.sort_by_key(|it| (Reverse(it.score(shard)), it.node));
@@ -54,8 +52,8 @@ pub fn region(zone: &str) -> Option<&str> {
     zone.split_once('/').map(|(region, _)| region)
 }
 
-/// Which nodes should hold a shard: `copies` of them, fewer if there are no more. No two are in one
-/// region as long as another region is left, and the same holds for zones.
+/// Chooses `copies` nodes for a shard, or all if there are fewer. No two are in one region as long as another region is
+/// left, and the same holds for zones.
 pub fn place(shard: ShardId, candidates: &[Candidate<'_>], copies: usize) -> Vec<NodeId> {
     let (mut left, mut zones) = (rank(shard, candidates), Vec::<&str>::new());
     let next = |_| {
@@ -70,9 +68,8 @@ pub fn place(shard: ShardId, candidates: &[Candidate<'_>], copies: usize) -> Vec
     (0..copies).map_while(next).collect()
 }
 
-/// Where all groups should be: each as [`place`] says, and led, which is to come first, by the best of those
-/// nodes that do not lead their share yet; by the best of all where each of them does. The meta group has next to
-/// nothing to do and does not count.
+/// Places all groups as [`place`] does, and puts the leader of each first: the best of its nodes that does not lead its
+/// share yet, or the best of all if each does. The meta group has almost no load and does not count.
 pub fn spread(
     groups: impl IntoIterator<Item = GroupId>,
     candidates: &[Candidate<'_>],
@@ -81,7 +78,7 @@ pub fn spread(
     let groups: BTreeSet<_> = groups.into_iter().collect();
     let mut left = shares(groups.iter().filter(|it| **it != META.0).count(), candidates);
     let mut spread = BTreeMap::new();
-    // The meta group comes last: it takes what is left, if anything is.
+    // The meta group comes last, and uses any remaining share.
     for group in groups {
         let mut nodes = place(ShardId(group), candidates, copies);
         let leads = nodes.iter().position(|it| left[it] > 0).unwrap_or(0);
@@ -108,7 +105,8 @@ pub fn pin(nodes: &mut [NodeId], node: NodeId, candidates: &[Candidate<'_>]) {
     nodes[..=at].rotate_right(1);
 }
 
-/// How many of so many shards each node is to lead, by weight. What does not divide goes to those that lack most.
+/// The number of shards that each node should lead, by weight. The remainder goes to the nodes that are furthest below
+/// their share.
 fn shares(count: usize, candidates: &[Candidate<'_>]) -> BTreeMap<NodeId, u64> {
     let (count, weight) = (count as u64, |it: &Candidate<'_>| u64::from(it.weight));
     let whole = candidates.iter().map(weight).sum::<u64>().max(1);
@@ -235,7 +233,7 @@ mod tests {
         let spread = |count: usize| spread(0..256, &nodes(&vec![100; count]), 3);
         let (before, after) = (spread(11), spread(12));
         let others = before.iter().filter(|(shard, it)| it[0] != after[shard][0]).count();
-        // It takes 22 itself.
+        // The new node's own share is 22.
         assert!(others <= 66, "{others}");
     }
 

@@ -9,15 +9,15 @@ use entity::{Data, DataError, Release, Time, data};
 /// The effects of a batch of commands: all of them commit, or none.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Record {
-    /// Which life of the shard wrote it, and its place therein.
+    /// The activation that wrote it, and its sequence number in that.
     pub fence: Fence,
     /// Above the time of every record of the shard before it.
     pub time: Time,
-    /// What changes, in the order of writing: of two writes to one key the later one holds.
+    /// The changes, in the order of writing. Of two writes to one key the later one wins.
     pub writes: Vec<Write>,
 }
 
-/// The pair of numbers that stops an old activation.
+/// Fencing token, which stops the records of an old activation.
 ///
 /// Applying a record checks that its activation is the current one and its sequence the next one, on
 /// every replica. A claim starts a new activation, with a number above all earlier ones.
@@ -75,12 +75,8 @@ impl Record {
         seal(Content::Record, RecordV1::VERSION, &bytes)
     }
 
-    /// Reads the stored form. Keys and values are parts of it, and hold all of it: every replica decodes
-    /// every record, and whatever keeps some of it for long copies that.
-    ///
-    /// # Errors
-    ///
-    /// [`RecordError`]; damage anywhere is found.
+    /// Decodes the stored form, and detects corruption anywhere in it. Every replica decodes every record, so keys and
+    /// values are zero-copy slices that keep the whole buffer alive. Code that retains one for long must copy it.
     pub fn decode(bytes: &Bytes) -> Result<Self, RecordError> {
         let (_, payload) = open(Content::Record, bytes).map_err(RecordError::Header)?;
         let record = view::<RecordV1>(payload).map_err(RecordError::Data)?;
@@ -96,12 +92,12 @@ impl Record {
         Ok(Self { fence, time: Time(record.time.0.to_native()), writes: writes.collect() })
     }
 
-    /// Whether it is the next one behind a claim or record.
+    /// Whether it directly follows the claim or record with this fence and time.
     pub fn follows(&self, fence: Fence, time: Time) -> bool {
         self.fence == Fence { sequence: fence.sequence + 1, ..fence } && self.time > time
     }
 
-    /// Its size, in bytes: what the limits of records count.
+    /// Its size in bytes, as the limits of records count it.
     pub fn bytes(&self) -> usize {
         self.writes.iter().map(Write::bytes).sum()
     }

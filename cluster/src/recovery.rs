@@ -1,6 +1,6 @@
-//! Recovery from a lost quorum: makes one consistent state of replicas that have stopped at different moments.
+//! Recovery from a lost quorum: builds one consistent state from replicas that have stopped at different moments.
 //!
-//! Every shard keeps its newest rows. What lies between shards is built anew:
+//! Every shard keeps its newest rows. The state between shards is rebuilt:
 //!
 //! - **Links** count from 1 again, so no new envelope is taken for a repeat. Their outboxes have the messages that the
 //!   receivers have not handled. Those that the sender has removed already come from its log.
@@ -34,7 +34,7 @@ const REBUILT: [Class; 5] =
 
 const VERIFIED: &str = "written by an executor, and verified since";
 
-/// What a surviving replica knows of other shards.
+/// The state of a surviving replica that concerns other shards.
 #[derive(Debug, Default)]
 pub struct Survivor {
     /// Time of its last record.
@@ -51,7 +51,7 @@ pub struct Survivor {
 #[derive(Debug, Default)]
 pub struct Survivors(pub BTreeMap<ShardId, Survivor>);
 
-/// The state from which a new cluster goes on.
+/// The state from which the new cluster starts.
 #[derive(Debug)]
 pub struct Recovery {
     /// Its shards.
@@ -68,17 +68,15 @@ pub struct Recovery {
 /// A link whose ends disagree.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Mismatch {
-    /// Its sender.
     pub from: ShardId,
-    /// Its receiver.
     pub to: ShardId,
-    /// Envelopes that were sent, and are neither handled nor left.
+    /// Envelopes that were sent, but are neither handled nor still available.
     pub lost: u64,
     /// Envelopes that were handled, though the records that sent them are lost.
     pub orphaned: u64,
 }
 
-/// Where the rows of some slots are.
+/// The source of a shard's rows.
 #[derive(Clone, Debug)]
 struct Origin {
     slots: Range<u16>,
@@ -123,7 +121,7 @@ impl Survivors {
         self.0[&from].sent.keys().any(|to| self.mismatch(from, *to).lost > 0)
     }
 
-    /// Takes such envelopes from an old record of the shard.
+    /// Recovers such envelopes from an old record of the shard.
     pub fn rescue(&mut self, from: ShardId, record: &Record) {
         for Write { key, value } in &record.writes {
             if let (Some((to, number)), Some(row)) = (envelope_of(key), value)
@@ -203,7 +201,7 @@ impl Survivors {
         self.0.get(&to).and_then(|it| it.handled.get(&from)).copied().unwrap_or_default()
     }
 
-    /// The envelopes of a link that are left, and not handled to their end.
+    /// The envelopes of a link that are still available and not fully handled.
     fn left(&self, from: ShardId, to: ShardId) -> impl Iterator<Item = &Bytes> {
         let handled = self.handled(from, to).handled;
         let first = if probe::mutant!(RecoveryRepeatsMessages) { 0 } else { handled + 1 };
@@ -249,7 +247,7 @@ impl Recovery {
         self.origins[shard.0 as usize].as_ref()?.shard
     }
 
-    /// Says by their keys which rows of its source a shard takes.
+    /// A predicate on keys that selects the rows which a shard takes from its source.
     pub fn filter(&self, shard: ShardId) -> impl Fn(&[u8]) -> bool + use<> {
         let (own, all) =
             (storage::of_slots(&self.directory.range(shard)), storage::of_slots(&(0..SLOTS)));
@@ -263,7 +261,7 @@ impl Recovery {
         }
     }
 
-    /// What a shard writes on top of those rows.
+    /// The writes that a shard applies on top of those rows.
     pub fn additions(&self, shard: ShardId) -> Vec<Write> {
         let (origin, takes) = (&self.origins[shard.0 as usize], self.filter(shard));
         let copied = origin.iter().flat_map(|it| &it.copied).filter(|it| takes(&it.key));

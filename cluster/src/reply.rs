@@ -1,7 +1,7 @@
-//! Stored replies, for the idempotency of commands that roost names itself: those of one record in one row.
+//! Stored replies to internal commands, for deduplication. The replies of one record share one row.
 //!
-//! There is one for every command, and most of them are of no use a moment later. A row for each would be written, and
-//! removed again, on every replica.
+//! Every command has a reply, and most are obsolete a moment later. A row for each would be written and removed again
+//! on every replica.
 //!
 //! | bytes | what |
 //! |---|---|
@@ -31,9 +31,9 @@ const HEAD_BYTES: usize = 29;
 /// Outcome of an internal command, kept for repeats.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Reply {
-    /// The sender that named the command.
+    /// The sender that assigned the command's id.
     pub sender: u64,
-    /// Its number.
+    /// The command's sequence number.
     pub number: u64,
     /// When it was handled.
     pub at: Time,
@@ -57,7 +57,7 @@ impl Reply {
         row.put_slice(body);
     }
 
-    /// All that a row holds. `None` when it is not what [`Reply::add_to`] makes.
+    /// Decodes all replies of a row. `None` if the row was not written by [`Reply::add_to`].
     pub fn all_of(row: &Bytes) -> Option<Vec<Self>> {
         let (mut rest, mut all) = (row.clone(), Vec::new());
         if rest.try_get_u8().ok()? != VERSION || rest.is_empty() {

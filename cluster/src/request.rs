@@ -13,15 +13,15 @@ pub use crate::trace::Trace;
 /// Longest checkpoint, in bytes. With the longest reply it still fits into a value of `FoundationDB`.
 pub const CHECKPOINT_BYTES_MAX: usize = 32_000;
 
-/// Begins the keys of a request's later commands. Only its first counts against [`OUTSIDE_KEYS_MAX`].
+/// Prefix of the idempotency keys of a request's later commands. Only its first command counts against
+/// [`OUTSIDE_KEYS_MAX`].
 pub const UNCOUNTED_PREFIX: &str = "+";
 
-/// A command or a query on its way to an entity.
+/// A command or a query to an entity.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Request {
     /// The addressed entity.
     pub to: Address,
-    /// The caller.
     pub caller: Caller,
     /// Command or query.
     pub verb: Verb,
@@ -36,16 +36,16 @@ pub struct Request {
 /// Whether a request may change something.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Verb {
-    /// It may change state. A repeat under the same name has no second effect.
+    /// It may change state. A repeat with the same id has no second effect.
     Command(RequestId),
-    /// It changes nothing, and needs no name.
+    /// It changes nothing, and needs no id.
     Query,
 }
 
-/// Names a command, so that repeating it has no second effect and gets the first one's reply.
+/// Idempotency id of a command: a repeat has no second effect, and gets the first reply.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum RequestId {
-    /// A caller chose it: an `Idempotency-Key`. Kept for [`IDEMPOTENCY_KEY_TTL`](crate::limits).
+    /// An `Idempotency-Key` that a client chose. Kept for [`IDEMPOTENCY_KEY_TTL`](crate::limits).
     Outside {
         /// Scope of the key.
         account: Id,
@@ -53,27 +53,27 @@ pub enum RequestId {
         key: String,
         /// Fingerprint of the whole request: a different request under the same key is refused.
         fingerprint: [u8; 32],
-        /// What has led the sender to this command. It is stored with the reply, and a repeat that comes with
-        /// another one gets [`Failure::Repeated`]. Boxed: other requests need no room for it.
+        /// The sender's earlier results that led to this command. It is stored with the reply, and a repeat with
+        /// another checkpoint gets [`Failure::Repeated`]. Boxed, to keep other requests small.
         checkpoint: Option<Box<Bytes>>,
     },
-    /// roost made it. Kept until acknowledged, and at most
+    /// An id that roost assigned to an internal command. Kept until acknowledged, and at most
     /// [`COMMAND_AGE_MAX`](crate::limits::COMMAND_AGE_MAX).
     Inside {
-        /// The incarnation of the sender and the shard that it named the command for, unique for ever.
+        /// The incarnation of the sender, combined with the target shard. Never reused.
         sender: u64,
         /// Counts the sender's commands to this shard, from 1.
         number: u64,
         /// When the command was first sent: the sender's clock, or the shard's time where that is known
         /// to be later.
         birth: Time,
-        /// The sender knows the answers of all numbers up to this one.
+        /// The sender has received the answers of all numbers up to this one.
         acknowledged: u64,
     },
 }
 
 impl RequestId {
-    /// A name that a caller has chosen, without a checkpoint.
+    /// An id from a client's idempotency key, without a checkpoint.
     pub fn outside(account: Id, key: String, fingerprint: [u8; 32]) -> Self {
         Self::Outside { account, key, fingerprint, checkpoint: None }
     }
@@ -87,7 +87,7 @@ impl RequestId {
     }
 }
 
-/// What is stored of the first command under a name.
+/// The stored result of the first command with an id.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct FirstCommand {
     /// The checkpoint that it came with; empty if it had none.
@@ -96,57 +96,57 @@ pub struct FirstCommand {
     pub outcome: Outcome,
 }
 
-/// What became of a request.
+/// The response to a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Answer {
-    /// The entity replied or refused, and all that it saw is durable.
+    /// The entity replied or refused, and all state that it read is durable.
     Outcome(Outcome),
-    /// No entity spoke.
+    /// The request got no reply or refusal from the entity.
     Failure(Failure),
 }
 
-/// Why a request got no answer of an entity.
+/// Why a request got no reply or refusal from its entity.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Failure {
     /// The shard is now elsewhere, or not yet ready. Nothing happened: retry freely.
     Moved,
     /// There is no such shard.
     NoSuchShard,
-    /// Too much is waiting already. Nothing happened: retry later.
+    /// The shard is overloaded. Nothing happened: retry later.
     Overloaded,
-    /// It may or may not have happened: retry under the same name.
+    /// The outcome is unknown: retry with the same id.
     Unknown,
-    /// The command is older than the reply that a repeat would need; it was not executed now.
+    /// The command is too old to be deduplicated. This attempt was not executed.
     Expired,
     /// Its key was used for another request.
     KeyReused,
-    /// Another attempt of the request has used the name, perhaps for another command. This one was not executed.
+    /// Another attempt of the request has used the id, perhaps for another command. This one was not executed.
     Repeated(Box<FirstCommand>),
     /// The account has used too many keys.
     TooManyKeys,
-    /// The key, the body or the name of the entity is longer than allowed.
+    /// The idempotency key, the body or the entity's key is too long.
     TooLong {
-        /// Which of them.
+        /// The part that is too long.
         what: &'static str,
-        /// Most bytes.
+        /// Its limit, in bytes.
         bytes_max: usize,
     },
-    /// Nothing has this kind, tag or layout.
+    /// The kind, tag or layout is unknown.
     Malformed,
     /// The handler reached a limit. Nothing happened.
     Limit(Limit),
-    /// What is stored of the entity cannot be read: it is damaged, or of a later release.
+    /// The entity's stored state cannot be read: it is corrupt, or of a later release.
     Unreadable,
     /// The handler panicked. Nothing happened.
     Panicked,
     /// The entity is quarantined, and waits for an operator.
     Quarantined,
-    /// The disk is full. Nothing happened; what makes room is still taken.
+    /// The disk is full. Nothing happened; commands that free space are still accepted.
     StorageFull,
 }
 
 impl Failure {
-    /// Whether the request certainly had no effect, and may be sent again under another name.
+    /// Whether the request certainly had no effect, and may be retried with another id.
     pub fn is_without_effect(&self) -> bool {
         !matches!(self, Self::Unknown | Self::Expired | Self::Repeated(_))
     }
@@ -156,7 +156,7 @@ impl Failure {
         matches!(self, Self::Unreadable | Self::Panicked | Self::Quarantined)
     }
 
-    /// What kind of problem it is.
+    /// Its HTTP status and stable code.
     pub fn class(&self) -> ProblemClass {
         let (status, code) = match self {
             Self::Moved => (503, "shard_moved"),

@@ -1,4 +1,4 @@
-//! Names for commands that roost itself sends, and what of them is acknowledged.
+//! Idempotency ids for internal commands, and the tracking of their acknowledgements.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,8 +10,8 @@ use crate::slots::ShardId;
 
 /// Numbers the commands of one incarnation of a sender, per shard and without gaps.
 ///
-/// A command keeps its name in every retry. A sender that starts again must have another
-/// incarnation: it has forgotten its numbers.
+/// A command keeps its id in every retry. A restarted sender must have a new incarnation, because it has lost its
+/// counters.
 #[derive(Debug)]
 pub struct Sender {
     incarnation: u64,
@@ -32,13 +32,13 @@ pub struct Sent {
 }
 
 impl Sender {
-    /// A sender whose incarnation nothing else has, nor had.
+    /// `incarnation` must never have been used before.
     pub fn new(incarnation: u64) -> Self {
         Self { incarnation, lines: BTreeMap::new() }
     }
 
-    /// Names the next command to a shard; none while so many wait for answers that the shard would refuse
-    /// it, however often it were sent: a name says for ever what was acknowledged when it was given.
+    /// Allocates the id of the next command to a shard. None while the window of unanswered commands is full: an id
+    /// fixes the acknowledged number, so the shard would refuse every retry of it.
     pub fn name(&mut self, shard: ShardId, now: Time) -> Option<(Sent, RequestId)> {
         let line = self.lines.entry(shard).or_default();
         let number = line.last + 1;
@@ -48,13 +48,13 @@ impl Sender {
         }
         line.last = number;
         line.unanswered.insert(number);
-        // A split copies what a shard knows of its senders, so the numbers of two shards must be told apart.
+        // A split copies a shard's state of its senders, so each target shard needs a distinct sender id.
         let sender = self.incarnation ^ u64::from(shard.0) << u32::BITS;
         let id = RequestId::Inside { sender, number, birth: now, acknowledged };
         Some((Sent { shard, number }, id))
     }
 
-    /// The answer to a command is known, or will never be asked for again.
+    /// Acknowledges a command whose answer has arrived, or will never be requested again.
     pub fn answered(&mut self, sent: Sent) {
         if let Some(line) = self.lines.get_mut(&sent.shard) {
             line.unanswered.remove(&sent.number);

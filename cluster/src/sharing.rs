@@ -23,7 +23,7 @@ pub type GroupId = u32;
 /// Shared groups have numbers above this.
 pub const SHARED_ABOVE: GroupId = 10_000;
 
-/// Behind all rows of a shard.
+/// A key after all rows of a shard.
 pub const ROWS_END: [u8; 3] = [255; 3];
 
 /// The prefix of shard 0. No slot has such a number.
@@ -37,7 +37,7 @@ pub fn is_shared(group: GroupId) -> bool {
     (SHARED_ABOVE..META.0).contains(&group)
 }
 
-/// What the keys of a shard begin with in its group: nothing in a dedicated one.
+/// The key prefix of a shard within its group. It is empty in a dedicated group.
 #[derive(Clone, Copy, Debug)]
 pub struct Prefix(Option<[u8; 2]>);
 
@@ -48,12 +48,11 @@ impl Prefix {
         Self(is_shared(group).then(|| (FIRST_PREFIX + number()).to_be_bytes()))
     }
 
-    /// Its bytes.
     pub fn bytes(&self) -> &[u8] {
         self.0.as_ref().map_or(&[], |it| it)
     }
 
-    /// A range of the shard's keys, as a range of the group's.
+    /// Converts a range from the shard's keys to the group's.
     pub fn range(self, range: &Range) -> Range {
         storage::join_range(self.bytes(), range)
     }
@@ -123,14 +122,14 @@ pub fn split(group: GroupId, record: Record) -> Vec<(ShardId, Record)> {
 
 /// The state of a shard in one group. A shard that is still in its first group has no such row.
 ///
-/// It decides where a shard may run; the roster only says where to look.
+/// It is the authority on where a shard may run; the cluster metadata is only a hint.
 #[data]
 pub struct Residence {
     /// How often the shard had migrated when it came to this group.
     pub epoch: u32,
-    /// The place in the log of the group behind which this was written. The time is that of the shard.
+    /// The position in the group's log after which this was written. The time is that of the shard.
     pub after: Position,
-    /// What the rows are good for.
+    /// The state of the shard's rows in this group.
     pub stage: Stage,
 }
 
@@ -147,18 +146,18 @@ pub enum Stage {
     Cleared,
 }
 
-/// How far a shard is copied from its source group.
+/// Progress of copying a shard from its source group.
 #[data]
 #[derive(Default)]
 pub struct Progress {
-    /// Up to where its records are copied. None at the start.
+    /// The position up to which its records are copied. None at the start.
     pub read: Option<Position>,
     /// The first key whose row is not copied: [`ROWS_END`] in the end.
     pub next: Vec<u8>,
 }
 
 impl Residence {
-    /// The one that a record writes, if any. It is always its last write.
+    /// The residence that a record writes, if any. It is always its last write.
     pub fn in_record(record: &Record) -> Option<Self> {
         let write = record.writes.last().filter(|it| storage::is_residence(&it.key))?;
         entity::Data::decode(write.value.as_ref()?).ok()
@@ -171,7 +170,7 @@ impl Position {
         Self { time, ..Self::default() }.in_epoch(epoch)
     }
 
-    /// Turns a place in the log of a group into one in the history of a shard, whose indexes rise through migrations.
+    /// Converts a position in a group's log to one in a shard's history, whose indexes keep rising across migrations.
     #[must_use]
     pub fn in_epoch(self, epoch: u32) -> Self {
         Self { index: u64::from(epoch) << INDEX_BITS | self.index, ..self }

@@ -1,4 +1,4 @@
-//! Keys to slots, slots to shards.
+//! Mapping of keys to slots, and of slots to shards.
 
 use std::ops::Range;
 
@@ -7,11 +7,11 @@ use entity::{Address, Key, Kind, data};
 use crate::meta::Metas;
 use crate::operator::Shards;
 
-/// A part of the key space. A key's slot never changes; which shard has the slot may.
+/// A hash partition of the key space. A key's slot never changes, but a slot may move to another shard.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Slot(pub u16);
 
-/// Slots in a cluster, for ever: sixty-four for each of the most shards there can be.
+/// The fixed number of slots in a cluster.
 pub const SLOTS: u16 = 16_384;
 
 impl Slot {
@@ -30,10 +30,10 @@ pub struct ShardId(pub u32);
 
 entity::key! { ShardId(u32) }
 
-/// The meta group's.
+/// The shard of the meta group.
 pub const META: ShardId = ShardId(u32::MAX);
 
-/// Which shard has which slots. It follows from the number of shards at the founding, and the splits since.
+/// The mapping of slots to shards. It follows from the number of shards at the founding, and the splits since.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Directory {
     /// The shard of each slot.
@@ -118,7 +118,7 @@ impl Directory {
         self.shard(Slot::of(key))
     }
 
-    /// The shard that a request to `address` belongs to; none when it is for a shard that there is not.
+    /// The shard that a request to `address` belongs to; none if it addresses a shard that does not exist.
     pub fn shard_for(&self, address: &Address) -> Option<ShardId> {
         match address.kind {
             Shards::TAG => {
@@ -130,7 +130,7 @@ impl Directory {
         }
     }
 
-    /// The slots of a shard. One that there is not has none.
+    /// The slots of a shard. Empty for an unknown shard.
     pub fn range(&self, of: ShardId) -> Range<u16> {
         self.ranges.get(of.0 as usize).cloned().unwrap_or_default()
     }

@@ -7,10 +7,10 @@
 //! | 65535, 0, [`Class`], ...                                   | what the executor keeps for the shard |
 //! | 65535, 0, [`Class`], slot, ...                             | the same, and has in memory, for the entities of a slot |
 //!
-//! All numbers are big-endian, so that keys sort as they do. Everything about an entity begins with
-//! its slot, or follows it behind a class: a shard can be split without rewriting a row. Only replies
-//! to commands of ours stand by record: both halves take them all. What has to be in
-//! memory of a shard stands together: a new leader reads one range, and no entity.
+//! All numbers are big-endian, so that keys sort numerically. Every key of an entity has its slot first, or right after
+//! a class, so a shard can be split without rewriting a row. Only replies to internal commands are grouped by record,
+//! and both halves get all of them. The rows that a shard needs in memory are contiguous: a new leader reads one range,
+//! and no entity.
 
 use std::ops;
 
@@ -22,7 +22,7 @@ use entity::{Address, Id, Key, Time};
 use crate::slots::{ShardId, Slot};
 use crate::stream::StreamId;
 
-/// What the executor itself keeps. What has to be in memory is read in the order of the numbers.
+/// The classes of the executor's own rows. Those that are needed in memory are loaded in the order of their numbers.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
 pub enum Class {
@@ -30,30 +30,30 @@ pub enum Class {
     ReplyOutside = 1,
     /// Index of those replies by age: time, account, key.
     ReplyAge = 2,
-    /// How many an account has: account.
+    /// The number of an account's idempotency keys: account.
     ReplyCount = 3,
     /// A part of a [journal](crate::journal): kind, key length, key, number.
     JournalPart = 4,
     /// An envelope that is not acknowledged: receiver, number. In memory.
     Outbox = 16,
-    /// Number of the last envelope sent: receiver. In memory, behind the envelopes.
+    /// Number of the last envelope sent: receiver. In memory, loaded after the envelopes.
     LinkOut = 17,
     /// Number of the last envelope handled, and how much of the next: sender. In memory.
     LinkIn = 18,
-    /// Up to which number a sender of ours knows the answers: sender. In memory.
+    /// The acknowledged number of a sender of internal commands: sender. In memory.
     Acknowledged = 19,
     /// Counters for operators. In memory.
     Counters = 20,
-    /// Replies to commands of ours, all of one record: time of the first. In memory, behind what is acknowledged of
-    /// them.
+    /// The replies to the internal commands of one record: time of the first. In memory, loaded after the acknowledged
+    /// numbers.
     RepliesInside = 21,
     /// Wake-up, or message in a mailbox: slot, time, id. In memory.
     WakeUp = 22,
-    /// An entity that waits for an operator, or was released lately: slot, kind, key. In memory.
+    /// An entity that is quarantined, or was released recently: slot, kind, key. In memory.
     Quarantine = 23,
     /// A segment of the event log: its first event. In memory.
     EventSegment = 24,
-    /// How far a consumer of the event log has come: its name. In memory.
+    /// The position of a consumer of the event log: its name. In memory.
     EventPosition = 25,
     /// The first slot of the shard and the end of its slots, once a split has changed them. In memory.
     Slots = 26,
@@ -72,16 +72,16 @@ pub enum Class {
     Event = 33,
 }
 
-/// Behind every slot.
+/// The prefix of the shard's own rows, which sorts after every slot.
 const SHARD: u16 = u16::MAX;
 
-/// Kind 0 is no kind.
+/// The executor's rows use kind 0, which no entity has.
 const EXECUTOR: u16 = 0;
 
 /// Slot, kind and length of the key.
 const ENTITY_PREFIX_BYTES: usize = 5;
 
-/// What all keys of an entity begin with.
+/// The prefix of all keys of an entity.
 pub fn entity_prefix(address: &Address) -> Vec<u8> {
     let mut prefix = Vec::with_capacity(ENTITY_PREFIX_BYTES + address.key.len() + 1);
     prefix.extend_from_slice(&Slot::of(&address.key).0.to_be_bytes());
@@ -106,12 +106,12 @@ pub fn head(address: &Address) -> Bytes {
     key.into()
 }
 
-/// Key of the row that says how long a stream is.
+/// Key of the row that holds the length of a stream.
 pub fn stream_length(of: &StreamId) -> Bytes {
     join(&entity_prefix(&of.entity), &[Part::Stream as u8, of.stream])
 }
 
-/// The items of a stream, from one on.
+/// The items of a stream, starting at `from`.
 pub fn stream_items(of: &StreamId, from: Offset, limit: usize) -> Range {
     let item = |offset: Offset| {
         let mut key = entity_prefix(&of.entity);
@@ -122,13 +122,13 @@ pub fn stream_items(of: &StreamId, from: Offset, limit: usize) -> Range {
     Range { from: item(from), to: item(Offset::MAX), order: Order::Up, limit }
 }
 
-/// Position of an item, by its key.
+/// Offset of an item, by its key.
 pub fn stream_offset(key: &[u8]) -> Option<Offset> {
     let start = key.len().checked_sub(size_of::<u64>())?;
     Offset::from_bytes(&key[start..])
 }
 
-/// A key that begins with `prefix` and goes on with `rest`.
+/// Concatenates `prefix` and `rest`.
 pub fn join(prefix: &[u8], rest: &[u8]) -> Bytes {
     let mut key = Vec::with_capacity(prefix.len() + rest.len());
     key.extend_from_slice(prefix);
@@ -136,14 +136,14 @@ pub fn join(prefix: &[u8], rest: &[u8]) -> Bytes {
     key.into()
 }
 
-/// A range of an entity's keys, as a range of the shard's.
+/// Converts a range from an entity's keys to the shard's.
 pub fn join_range(prefix: &[u8], range: &Range) -> Range {
     let Range { from, to, order, limit } = range;
     let (from, to) = (join(prefix, from).to_vec(), join(prefix, to).to_vec());
     Range { from, to, order: *order, limit: *limit }
 }
 
-/// What most keys of the executor's own need: slot, time and id behind the class.
+/// Capacity that suffices for most of the executor's own keys: slot, time and id after the class.
 const CLASS_KEY_BYTES: usize = 23;
 
 fn class_key(slot: u16, class: Class, rest: &impl Key) -> Bytes {
@@ -185,7 +185,7 @@ pub fn journal(address: &Address) -> Bytes {
     join(&class_key(SHARD, Class::Journal, &()), &entity_prefix(address))
 }
 
-/// What the keys of an entity's [`Class::JournalPart`]s begin with.
+/// The prefix of the keys of an entity's [`Class::JournalPart`]s.
 pub fn journal_prefix(address: &Address) -> Bytes {
     let class = class_key(Slot::of(&address.key).0, Class::JournalPart, &());
     join(&class, &entity_prefix(address)[size_of::<Slot>()..])
@@ -196,7 +196,7 @@ pub fn journal_part(address: &Address, number: u64) -> Bytes {
     join(&journal_prefix(address), &number.to_be_bytes())
 }
 
-/// The parts of a journal, from one on.
+/// The parts of a journal, starting at `from`.
 pub fn journal_parts(address: &Address, from: u64, limit: usize) -> Range {
     let [from, to] = [from, u64::MAX].map(|it| journal_part(address, it).into());
     Range { from, to, order: Order::Up, limit }
@@ -232,7 +232,7 @@ pub fn dead_letter_of(key: &[u8]) -> Option<Id> {
     Id::from_bytes(key.get(5..)?)
 }
 
-/// Dead letters behind `after`, oldest first.
+/// Dead letters after `after`, oldest first.
 pub fn dead_letters(after: Id, limit: usize) -> Range {
     let from = dead_letter(Id(after.0.saturating_add(1))).to_vec();
     Range { from, to: dead_letter(Id::MAX).to_vec(), order: Order::Up, limit }
@@ -243,7 +243,7 @@ pub fn event(offset: Offset) -> Bytes {
     class_key(SHARD, Class::Event, &offset)
 }
 
-/// Events from one on, oldest first.
+/// Events starting at `from`, oldest first.
 pub fn events(from: Offset, limit: usize) -> Range {
     let (from, to) = (event(from).to_vec(), event(Offset::MAX).to_vec());
     Range { from, to, order: Order::Up, limit }
@@ -346,7 +346,7 @@ pub fn of_slots(slots: &ops::Range<u16>) -> Vec<(Bytes, Bytes)> {
     vec![entities, of(Class::WakeUp), of(Class::Quarantine), of(Class::Journal)]
 }
 
-/// First key and end of each range of rows by which repeated commands of ours are known.
+/// First key and end of each range of rows that deduplicate internal commands.
 pub fn of_replies() -> Vec<(Bytes, Bytes)> {
     let between = |first, end| (class_key(SHARD, first, &()), class_key(SHARD, end, &()));
     vec![
@@ -355,7 +355,7 @@ pub fn of_replies() -> Vec<(Bytes, Bytes)> {
     ]
 }
 
-/// First key and end of what has to be in memory: all that stands with the shard, but dead letters.
+/// First key and end of the rows that have to be in memory: the shard's own, without dead letters and events.
 pub fn in_memory() -> (Bytes, Bytes) {
     (class_key(SHARD, Class::Outbox, &()), class_key(SHARD, Class::DeadLetter, &()))
 }

@@ -1,7 +1,7 @@
 //! Stream interface of a shard, for nodes that subscribe to it or cache its answers.
 //!
-//! A push is a hint, a read is the truth: pushes come from the leader's memory and may be lost, so that
-//! a subscriber compares positions and reads what is missing.
+//! Pushed items come from the leader's memory and may be lost, so only reads are authoritative. A subscriber compares
+//! offsets, and reads the items that it has missed.
 
 use bytes::Bytes;
 use entity::kind::Offset;
@@ -13,16 +13,15 @@ use crate::operator::Shards;
 #[data]
 #[derive(Ord, PartialOrd)]
 pub struct StreamId {
-    /// Whose stream.
+    /// The entity that owns the stream.
     pub entity: Address,
-    /// Which of its streams.
+    /// The tag of the stream.
     pub stream: u8,
 }
 
 /// An item of a stream that has committed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Publication {
-    /// The stream.
     pub of: StreamId,
     /// Position in the stream.
     pub offset: Offset,
@@ -30,8 +29,8 @@ pub struct Publication {
     pub item: Bytes,
 }
 
-/// Names an entity in a feed of changes, for cache invalidation. Two entities may have the same mark: a cached answer
-/// is then dropped once too often.
+/// Hash of an entity's address in a feed of changes, for cache invalidation. A collision only causes a needless
+/// invalidation.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Mark(pub u32);
 
@@ -52,8 +51,8 @@ pub const PAGE_BYTES_MAX: usize = 500_000;
 /// Most items in a page.
 pub const PAGE_ITEMS_MAX: usize = 1_000;
 
-/// Asks how long streams are. The answer, like every answer, waits until all that it saw is durable, and
-/// everything before it has been published by then.
+/// Asks for the last offsets of streams. Like every answer, this one waits until all state that it read is durable, so
+/// all earlier items have been published by then.
 #[data]
 pub struct Positions {
     /// At most [`POSITIONS_MAX`]; may be none.
@@ -67,7 +66,7 @@ impl Query for Positions {
     type Error = Never;
 }
 
-/// How long streams are.
+/// The last offsets of streams.
 #[data]
 pub struct Lengths {
     /// Position of the last item that was ever appended, of each stream asked for, in order.
@@ -77,7 +76,7 @@ pub struct Lengths {
 /// Reads a stream, oldest first.
 #[data]
 pub struct ReadStream {
-    /// Which one.
+    /// The stream to read.
     pub of: StreamId,
     /// The first item wanted.
     pub from: Offset,

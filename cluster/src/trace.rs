@@ -15,7 +15,7 @@ use crate::stream::StreamId;
 /// jobs that enqueue their successors.
 pub const DEPTH_MAX: u8 = 32;
 
-/// Which stream of a shard has its [`Cause`]s. Nothing of it is stored.
+/// Stream tag of a shard's [`Cause`]s. This stream is not stored.
 const CAUSES: u8 = 2;
 
 /// Trace context: the trace that some work belongs to, and the span that has caused it.
@@ -76,7 +76,6 @@ pub struct Span {
     pub parent: u64,
     /// The operation.
     pub name: String,
-    /// Its role.
     pub kind: SpanKind,
     /// When the work arrived.
     pub start: Time,
@@ -106,9 +105,7 @@ pub enum SpanKind {
 /// The value of an attribute.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Attribute {
-    /// A string.
     Text(String),
-    /// An integer.
     Number(u64),
 }
 

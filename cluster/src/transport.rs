@@ -1,27 +1,27 @@
-//! The port to the other nodes.
+//! Interface to the network between nodes.
 
 use bytes::Bytes;
 use entity::data;
 
-/// A node, for as long as its disk lives: one that lost it comes back as another.
+/// The id of a node, which is tied to its disk: a node that has lost its disk rejoins with a new id.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct NodeId(pub u32);
 
-/// Messages of one lane arrive in the order of sending, as far as they arrive.
+/// An ordered channel. Its messages may be lost, but are never reordered.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Lane {
     /// Priority class: messages of one class do not wait for those of another.
     pub class: Class,
-    /// Which lane of the class.
+    /// The number of the lane within its class.
     pub number: u32,
 }
 
-/// Messages of a class do not wait for those of the classes behind it.
+/// Priority class, the highest first. Messages never wait for those of a lower class.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 #[repr(u8)]
 pub enum Class {
-    /// Signs of life.
+    /// Heartbeats.
     Control,
     /// Replication and requests.
     Usual,
@@ -35,7 +35,7 @@ impl Class {
 }
 
 impl Lane {
-    /// A lane of signs of life.
+    /// The lane of heartbeats.
     pub const CONTROL: Self = Self { class: Class::Control, number: 0 };
 
     /// A lane of replication or requests.
@@ -49,18 +49,18 @@ impl Lane {
     }
 }
 
-/// The way to the other nodes. Production: QUIC. Simulation: delay, loss, cuts.
+/// Sends messages to other nodes: over QUIC in production, and with delay, loss and partitions in simulations.
 pub trait Transport: Send + Sync {
-    /// Sends a message of at most [`MESSAGE_BYTES_MAX`] bytes. It may be late, or be lost without notice.
-    /// It does not arrive twice: a caller that learns that nothing has happened retries.
+    /// Sends a message of at most [`MESSAGE_BYTES_MAX`] bytes. It may be delayed or silently lost. It is never
+    /// duplicated, because a caller that learns that a request had no effect retries it.
     fn send(&self, to: NodeId, lane: Lane, message: Bytes);
 
-    /// Probes the port of a node. Returns whether its machine has answered, to this probe or to one a moment ago,
-    /// that no process has it open.
+    /// Probes the port of a node. Returns whether its machine has reported the port as closed, to this probe or a
+    /// recent one.
     fn is_port_closed(&self, _of: NodeId) -> bool {
         false
     }
 }
 
-/// Longest message, in bytes: an entry of the log and what is around it.
+/// Longest message, in bytes: a log entry with its framing.
 pub const MESSAGE_BYTES_MAX: usize = 8 << 20;

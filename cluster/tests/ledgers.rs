@@ -1,4 +1,4 @@
-//! Every ledger keeps every promise.
+//! Runs the conformance suite against the in-memory ledger, and against a broken one.
 
 use cluster::conformance::{self, Bench};
 use cluster::ledger::Ledger;
@@ -35,8 +35,7 @@ struct Unfenced(MemoryShard);
 
 impl Bench for Unfenced {
     fn node(&mut self, _: u32) -> Box<dyn Ledger + '_> {
-        // Both nodes share one seat: the ledger cannot distinguish an old activation from a new
-        // one.
+        // Both nodes share one ledger, which therefore cannot distinguish an old activation from a new one.
         Box::new(self.0.seat(0))
     }
 

@@ -63,9 +63,9 @@ where
     }
 }
 
-/// Runs a handler to its end, whichever way it ends.
+/// Runs a handler, and turns an unwind or a panic into a result.
 fn caught(bytes_max: usize, run: &mut dyn FnMut() -> Result<Outcome, NotInContract>) -> Ran {
-    // What the handler may leave half changed is a clone or is thrown away by the caller.
+    // State that the handler may leave half changed is a clone, or is discarded by the caller.
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(Ok(outcome)) if outcome.bytes().len() > bytes_max => Ran::Limit(Limit::ReplyBytes),
         Ok(Ok(outcome)) => Ran::Done { outcome, changed: None },

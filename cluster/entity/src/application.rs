@@ -190,7 +190,7 @@ pub(crate) fn versions<D: Data>() -> Versions {
     all
 }
 
-/// Every place at which a kind stores or sends a type.
+/// The types that a kind stores or sends, each with the name of its use.
 fn places(family: &Family) -> Vec<(String, Versions)> {
     let kind = family.name;
     let mut places = vec![

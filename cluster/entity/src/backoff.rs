@@ -15,7 +15,7 @@ impl Backoff {
         Self { min, max }
     }
 
-    /// The delay after so many earlier retries.
+    /// The delay after this many earlier retries.
     pub fn delay(self, retries: u32) -> Duration {
         self.min.saturating_mul(2_u32.saturating_pow(retries)).min(self.max)
     }

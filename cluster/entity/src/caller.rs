@@ -2,7 +2,7 @@
 
 use crate::{Id, data};
 
-/// Names an entity without its types.
+/// The type-erased address of an entity.
 #[data]
 #[derive(Ord, PartialOrd)]
 pub struct Address {

@@ -1,7 +1,7 @@
 //! Channels: streams that clients subscribe to, and the form in which they get the items.
 //!
-//! Services declare channels in their folder; the gateway serves them and does what has to be done to show an
-//! item as an operation does: see [`crate::operation`].
+//! Services declare channels, and the gateway serves them. An item is rendered like an operation, and may query
+//! entities: see [`crate::operation`].
 
 use std::fmt;
 
@@ -34,12 +34,11 @@ pub trait Channel: 'static {
     /// The message that clients get for an item.
     type Shown: Form;
 
-    /// Shows items, each in its place: clients get as many as there are.
+    /// Renders items for clients, exactly one message for each, in order.
     ///
     /// # Errors
     ///
-    /// [`Stop::Suspended`] until everything is known. It refuses nothing: what is no longer there is
-    /// shown as that.
+    /// [`Stop::Suspended`] while a step is pending. It never refuses: a deleted item is rendered as deleted.
     fn show(
         items: &[<Self::Stream as Stream>::Item],
         cx: &mut Operating<'_>,
@@ -50,17 +49,17 @@ pub trait Channel: 'static {
     ///
     /// # Errors
     ///
-    /// [`Stop::Suspended`] until everything is known.
+    /// [`Stop::Suspended`] while a step is pending.
     fn authorizes(_key: &<Self::Kind as Kind>::Key, _cx: &mut Operating<'_>) -> Result<bool, Stop> {
         Ok(false)
     }
 
-    /// Which of some subscribers get other live items than a caller without an account, with [`View::PerReader`]. Items
-    /// are shown again for each of them; the others share one rendering. There are at most [`READERS_MAX`].
+    /// The subscribers whose live items differ from those of an anonymous caller, with [`View::PerReader`]. Items are
+    /// rendered separately for each of them; the others share one rendering. There are at most [`READERS_MAX`].
     ///
     /// # Errors
     ///
-    /// [`Stop::Suspended`] until everything is known.
+    /// [`Stop::Suspended`] while a step is pending.
     fn differing(
         _items: &[<Self::Stream as Stream>::Item],
         readers: &[Id],
@@ -125,7 +124,7 @@ type Show =
 /// An encoded item.
 pub type Encoded<'a> = &'a [u8];
 
-/// A channel as the gateway sees it.
+/// The type-erased descriptor of a channel, for the gateway.
 pub struct ChannelType {
     /// Its name for clients.
     pub name: &'static str,
@@ -145,7 +144,7 @@ pub struct ChannelType {
     pub items_max: u64,
     /// Schema of the key in its name.
     pub keyed: fn(&mut SchemaGenerator) -> Schema,
-    /// Schema of what clients get.
+    /// Schema of the messages that clients get.
     pub shown: fn(&mut SchemaGenerator) -> Schema,
     find: fn(&str) -> Option<Address>,
     authorizes: fn(&Address, &mut Operating<'_>) -> Result<bool, Stop>,
@@ -154,7 +153,7 @@ pub struct ChannelType {
 }
 
 impl ChannelType {
-    /// A channel as it is declared.
+    /// The descriptor of a channel.
     pub fn of<C: Channel>() -> Self {
         Self {
             name: C::NAME,
@@ -174,7 +173,7 @@ impl ChannelType {
         }
     }
 
-    /// The entity whose stream a client names by its key; none if there can be none.
+    /// The entity that a client names by its key; none if the key is invalid.
     pub fn find(&self, key: &str) -> Option<Address> {
         (self.find)(key)
     }
@@ -216,7 +215,7 @@ impl ChannelType {
         (self.differing)(items, readers, cx)
     }
 
-    /// Shows items as JSON, at most [`SHOWN_MAX`]. What cannot be read is shown as `null`.
+    /// Renders items as JSON, at most [`SHOWN_MAX`]. An unreadable item becomes `null`.
     ///
     /// # Errors
     ///

@@ -127,7 +127,7 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.put(key, Some(bytes));
     }
 
-    /// Removes a row. Removing one that is not there changes nothing.
+    /// Removes a row, if it exists.
     pub fn remove<T: Table>(&mut self, key: &T::Key) {
         self.transaction.put(part_key(Part::Row, T::TAG, key), None);
     }
@@ -155,8 +155,8 @@ impl<'a, E: Entity> Context<'a, E> {
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
-    /// Reads the rows from `from` to before `to`, beginning at one end, at most `limit`. It costs nothing for what lies
-    /// outside, such as rows that were removed.
+    /// Reads at most `limit` rows from `from` to before `to`, beginning at one end. Rows outside the range, such as
+    /// removed ones, cost nothing.
     pub fn scan_range<T: Table>(
         &self,
         (from, to): (&T::Key, &T::Key),
@@ -168,15 +168,15 @@ impl<'a, E: Entity> Context<'a, E> {
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
-    /// Appends to a stream; followers see the item once it has committed.
+    /// Appends to a stream. Subscribers see the item once it has committed.
     pub fn append<S: Stream>(&mut self, item: &S::Item) -> Offset {
         Self::assert_listed::<S>(S::NAME);
         let bytes = encode(item, &self.transaction);
         self.transaction.append(S::TAG, S::ITEMS_MAX, bytes, None)
     }
 
-    /// Appends `item`, and sends live followers `enriched`: the item with the data that they need to show it. A follower
-    /// that was away reads the item as it is stored.
+    /// Appends `item`, and sends live subscribers `enriched`: the item with the data that they need to show it. A
+    /// subscriber that catches up later reads the stored item.
     pub fn append_enriched<S: Stream>(&mut self, item: &S::Item, enriched: &S::Item) -> Offset {
         Self::assert_listed::<S>(S::NAME);
         let (item, enriched) =
@@ -184,7 +184,7 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.append(S::TAG, S::ITEMS_MAX, item, Some(enriched))
     }
 
-    /// Position of a stream's last item, 0 when nothing was ever appended.
+    /// Offset of a stream's last item, 0 if nothing was ever appended.
     pub fn last<S: Stream>(&self) -> Offset {
         self.transaction.last(S::TAG)
     }
@@ -204,8 +204,7 @@ impl<'a, E: Entity> Context<'a, E> {
         items.iter().map(|(key, item)| decode_item::<S>(key, item)).collect()
     }
 
-    /// Removes the oldest items of a stream, at most `limit` of them, and yields how many there were. Later items get the
-    /// offsets behind them all the same.
+    /// Removes at most `limit` of the oldest items of a stream, and returns their number. Their offsets are not reused.
     pub fn forget<S: Stream>(&mut self, limit: usize) -> usize {
         let items = self.read::<S>(Offset(0), limit);
         for (offset, _) in &items {
@@ -277,7 +276,7 @@ impl<'a, E: Entity> Context<'a, E> {
         }
     }
 
-    /// An application must not take the first rows for all of them. For built-in services, the limit is lowered.
+    /// An application must not mistake a truncated scan for a whole one. For built-in services, the limit is lowered.
     fn range(&self, from: Vec<u8>, to: Vec<u8>, order: Order, limit: usize) -> Vec<(Bytes, Bytes)> {
         assert!(
             limit <= SCAN_ROWS_MAX || !E::IS_APPLICATION,
@@ -334,7 +333,7 @@ fn part_key<K: Key>(part: Part, tag: u8, key: &K) -> Vec<u8> {
     bytes
 }
 
-/// Where the rows of a table end: before the next tag.
+/// The exclusive end of a table's keys: the prefix of the next tag.
 pub(crate) fn table_end(part: Part, tag: u8) -> Vec<u8> {
     match tag.checked_add(1) {
         Some(next) => vec![part as u8, next],

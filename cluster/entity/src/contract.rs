@@ -1,4 +1,4 @@
-//! A kind with all that it accepts, written as a table.
+//! Macros that declare a kind with its commands and queries.
 
 /// Declares kinds: the key, the name, and every command and query with its tag, reply and refusal.
 ///

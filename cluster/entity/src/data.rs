@@ -19,9 +19,9 @@ pub use crate::release::{APPLICATION_RELEASE_MAX, Release};
 
 /// A value with a stored form: two bytes of layout version, then the rkyv layout of that version.
 ///
-/// Values travel inside something that has a checksum ([`crate::header`]); the version is what they
-/// need themselves. A layout never changes once released: a change is a new type with an
-/// [`Upgrade`] from the one before. Write `#[data]` instead of implementing this by hand.
+/// A value has no checksum of its own: it is always inside a record or envelope that has one ([`crate::header`]). A
+/// layout never changes once released: a change is a new type with an [`Upgrade`] from the previous one. Write
+/// `#[data]` instead of implementing this by hand.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be stored or sent by itself",
     note = "write #[data] above a struct or enum of your own, and u64 for usize",
@@ -73,7 +73,7 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
         self.write(to);
     }
 
-    /// Encodes into an allocation of the exact size: heads and replies stay for long.
+    /// Encodes into an allocation of the exact size, because heads and replies stay in memory for long.
     fn encoded(&self, release: Release) -> Bytes {
         let mut scratch = take_scratch();
         self.encode(release, &mut scratch);
@@ -124,7 +124,7 @@ pub trait Upgrade<Previous>: Sized {
 /// A decoding error.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DataError {
-    /// The bytes are cut short or damaged.
+    /// The bytes are truncated or corrupt.
     Invalid,
     /// A later release wrote them.
     TooNew {
@@ -196,7 +196,7 @@ impl schemars::JsonSchema for Never {
     }
 }
 
-/// `#[data]` for types that get their JSON form elsewhere: first layouts, for ever.
+/// Implements `Data` for types that get their JSON form elsewhere. Their layouts stay at version 1.
 macro_rules! standard {
     ($($type:ty $(where [$($parameter:tt)+])?),+) => { $(
         impl$(<$($parameter)+>)? $crate::data::Data for $type
@@ -263,7 +263,7 @@ impl<T> Readable for T where
 {
 }
 
-/// Where rkyv writes.
+/// The output buffer of rkyv.
 pub type Out<'a> = &'a mut Vec<u8>;
 
 /// Appends the rkyv layout of `value`.
@@ -286,7 +286,7 @@ fn with_serializer(to: &mut Vec<u8>, serialize: &Serializing<'_>) {
 const SCRATCH_BYTES_MAX: usize = 64 * 1024;
 
 thread_local! {
-    /// Where values are written before their length is known.
+    /// Reusable buffer for values whose length is not known yet.
     static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
@@ -314,7 +314,7 @@ pub fn read<T: Readable>(bytes: &[u8]) -> Result<T, DataError> {
     rkyv::from_bytes::<T, Failure>(bytes).or(Err(DataError::Invalid))
 }
 
-/// Validates a stored form in exactly the newest layout, to be looked at where it is: nothing is copied.
+/// Validates a stored form in exactly the newest layout, and returns a zero-copy view of it.
 ///
 /// # Errors
 ///

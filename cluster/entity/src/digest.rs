@@ -1,4 +1,4 @@
-//! SHA-256, for secrets that only their owner may know, and digests as text.
+//! SHA-256 for secrets, with constant-time comparison and hexadecimal text.
 
 use sha2::{Digest, Sha256};
 
@@ -15,7 +15,7 @@ pub fn hex(bytes: &[u8]) -> String {
     data_encoding::HEXLOWER.encode(bytes)
 }
 
-/// Whether two digests are equal, in a time that does not tell where they differ.
+/// Compares two digests in constant time.
 pub fn same(one: &[u8; DIGEST_BYTES], other: &[u8; DIGEST_BYTES]) -> bool {
     one.iter().zip(other).fold(0, |difference, (one, other)| difference | (one ^ other)) == 0
 }

@@ -22,14 +22,14 @@ use crate::{Command, Data, Key, MaybeNew};
 
 /// A fact that a service publishes. Declared with [`event!`](crate::event!).
 pub trait Event: Data + Form {
-    /// For people and consumers: `service.event`. Never changes once released.
+    /// Its name for operators and consumers: `service.event`. Never changes once released.
     const NAME: &'static str;
-    /// For storage; follows from the name. Unique among events.
+    /// Its id in storage, derived from the name. Unique among events.
     const TAG: u16 =
         if Self::IS_APPLICATION { application_tag_of(Self::NAME) } else { tag_of(Self::NAME) };
 }
 
-/// Makes data an event with a name.
+/// Declares a data type as an event, with a name.
 ///
 /// ```
 /// # use entity::{data, event, event::Event};
@@ -69,7 +69,7 @@ pub struct EventType {
     pub name: &'static str,
     /// [`Event::TAG`]
     pub tag: u16,
-    /// The JSON of an encoded one.
+    /// Converts an encoded event to JSON.
     pub show: Show,
     /// Its stored layout.
     #[cfg(feature = "simulated")]
@@ -77,7 +77,7 @@ pub struct EventType {
 }
 
 impl EventType {
-    /// An event as it is declared.
+    /// The descriptor of an event.
     pub fn of<V: Event>() -> Self {
         Self {
             name: V::NAME,
@@ -135,7 +135,7 @@ impl Events {
     ///
     /// # Panics
     ///
-    /// When another event has its tag: an error of the programmer, found at every start.
+    /// If another event has its tag. This programming error shows at every start.
     pub fn add(&mut self, event: EventType) {
         let before = self.types.insert(event.tag, event);
         let is_same = before.is_none_or(|it| it.name == event.name);

@@ -48,10 +48,6 @@ pub fn write_json<T: Form>(refusal: &T, to: &mut Vec<u8>) {
 }
 
 /// Reads the JSON of a refusal.
-///
-/// # Errors
-///
-/// [`DataError::Invalid`]
 pub fn read_json<T: Form>(bytes: &[u8]) -> Result<T, DataError> {
     serde_json::from_slice(bytes).or(Err(DataError::Invalid))
 }

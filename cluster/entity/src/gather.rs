@@ -1,4 +1,4 @@
-//! Commands that need not leave at once, of which the gateway makes one: visits, views, impressions.
+//! Mergeable commands, which the gateway buffers and combines: visits, views, impressions.
 
 use std::any::Any;
 use std::fmt;
@@ -9,14 +9,14 @@ use crate::kind::Kind;
 use crate::operation::Request;
 use crate::{Address, Command, Key, Release};
 
-/// A command of which several to one entity can be made one. It is not acknowledged: a node that is killed loses those
-/// of the last second.
+/// A command of which several to the same entity can be merged. It is not acknowledged: a node that is killed loses
+/// those of the last second.
 pub trait Gather: Command {
-    /// Takes in another one.
+    /// Merges another command into this one.
     fn gather(&mut self, other: Self);
 }
 
-/// A command that waits for others of its kind.
+/// A buffered command that later ones can be merged into.
 pub struct Gathered {
     to: Address,
     tag: u16,
@@ -55,16 +55,16 @@ impl Gathered {
         (self.to.clone(), self.tag)
     }
 
-    /// Takes in another one of the same place.
+    /// Merges another command into this one.
     ///
     /// # Panics
     ///
-    /// When it is of another place.
+    /// If it has another receiver or tag.
     pub fn gather(&mut self, other: Self) {
         self.command.take(other.command.into_any());
     }
 
-    /// All of it, as one command.
+    /// The merged command, encoded.
     pub fn request(&self) -> Request {
         Request { to: self.to.clone(), tag: self.tag, body: self.command.encoded() }
     }

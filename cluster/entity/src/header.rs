@@ -1,4 +1,4 @@
-//! The fixed header in front of everything that stands alone: a record, an envelope, a snapshot.
+//! The fixed header of every self-contained payload: a record, an envelope, a snapshot.
 //!
 //! | bytes | field                                    |
 //! |-------|------------------------------------------|
@@ -29,16 +29,16 @@ pub enum Content {
     Envelope = 2,
 }
 
-/// Why bytes are not what they should be.
+/// Why a header is invalid.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum HeaderError {
     /// Shorter than the header, or than the length it states.
     Short,
     /// Longer than the length stated.
     Long,
-    /// No header of ours, or flags from a later release.
+    /// The magic is wrong, or the flags are from a later release.
     Foreign,
-    /// Something else than expected stands behind the header.
+    /// The payload has another type than expected.
     Content {
         /// The number found.
         found: u16,
@@ -76,11 +76,11 @@ pub fn seal(content: Content, version: u16, payload: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Yields the version and the payload of sealed bytes.
+/// Checks the header, and returns the version and the payload.
 ///
 /// # Errors
 ///
-/// [`HeaderError`] tells what is wrong; nothing of the payload has been interpreted.
+/// A [`HeaderError`], before any of the payload is interpreted.
 pub fn open(content: Content, bytes: &[u8]) -> Result<(u16, &[u8]), HeaderError> {
     let (header, payload) = bytes.split_first_chunk::<HEADER_BYTES>().ok_or(HeaderError::Short)?;
     if short(header, 0) != MAGIC || short(header, 6) != 0 {

@@ -34,9 +34,9 @@ pub const ID_TEXT_CHARS: usize = 26;
 const ALPHABET: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 
 impl Id {
-    /// The first id of all; nothing has it.
+    /// The lowest id, a sentinel that is never allocated.
     pub const MIN: Self = Self(0);
-    /// The last id of all; nothing has it.
+    /// The highest id, a sentinel that is never allocated.
     pub const MAX: Self = Self(u128::MAX);
 
     /// The `n`th id made by the record of `shard` at `time`.
@@ -74,7 +74,7 @@ impl fmt::Debug for Id {
     }
 }
 
-/// The text is no id.
+/// The text is not a valid id.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoId;
 

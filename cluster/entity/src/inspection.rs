@@ -11,7 +11,7 @@ use crate::registry::Show;
 use crate::transaction::{Order, Part, Range};
 use crate::{Data, DataError, Release, Table};
 
-/// Stands in a view where a credential may be.
+/// The placeholder for a redacted value.
 pub const HIDDEN: &str = "(hidden)";
 
 /// Words that mark a field or a table as holding credentials.
@@ -41,7 +41,7 @@ impl Inspection {
 /// The JSON forms of a command or query.
 #[derive(Clone, Copy, Debug)]
 pub struct Callable {
-    /// Encodes the request, or says what is wrong with it.
+    /// Encodes the request from JSON, or returns a validation error.
     pub encode: fn(&Value) -> Result<Bytes, String>,
     /// Shows the reply; pass it to [`redacted`].
     pub reply: Show,

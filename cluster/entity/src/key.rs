@@ -4,10 +4,10 @@ use std::fmt::Debug;
 
 use crate::storable::hash;
 
-/// Names an entity within its kind, or a row within its table.
+/// Identifies an entity within its kind, or a row within its table.
 ///
-/// Encoded keys sort as the values do, and no encoding is the beginning of another one of the same
-/// type, so that keys can be put behind each other.
+/// Encoded keys sort as the values do, and no encoding is a prefix of another one of the same type, so keys can be
+/// concatenated.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a key",
     note = "write String, an integer, Id or Time; the key of a row may also be a pair of keys",
@@ -20,19 +20,19 @@ pub trait Key: Clone + Debug + Ord + Send + 'static {
     /// Appends the encoding.
     fn encode(&self, to: &mut Vec<u8>);
 
-    /// Reads an encoding from the front of `from`, and moves `from` behind it.
+    /// Decodes a key from the front of `from`, and advances `from` past it.
     ///
-    /// `None` when the bytes are no key.
+    /// `None` if the bytes are not a valid key.
     fn decode(from: &mut &[u8]) -> Option<Self>;
 
-    /// The encoding alone.
+    /// Encodes into a new vector.
     fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         self.encode(&mut bytes);
         bytes
     }
 
-    /// Reads an encoding that nothing follows.
+    /// Decodes a key that fills `bytes` completely.
     fn from_bytes(mut bytes: &[u8]) -> Option<Self> {
         let key = Self::decode(&mut bytes)?;
         bytes.is_empty().then_some(key)
@@ -67,8 +67,8 @@ impl Key for () {
     }
 }
 
-/// A zero byte within a string is followed by [`ESCAPED`], the one behind its end by [`END`], which
-/// is smaller: "a" sorts before "a\0".
+/// A zero byte within a string is followed by [`ESCAPED`], and the terminating zero by [`END`], which is smaller: "a"
+/// sorts before "a\0".
 const ESCAPED: u8 = 0xFF;
 const END: u8 = 0x01;
 
@@ -116,7 +116,7 @@ impl<A: Key, B: Key> Key for (A, B) {
     }
 }
 
-/// Makes a newtype of a key a key itself, with the text form of what it wraps.
+/// Implements `Key` for a newtype of a key, with the text form of the wrapped type.
 #[macro_export]
 macro_rules! key {
     ($($name:ident($inner:ty))+) => { $(

@@ -16,11 +16,11 @@ pub trait Kind: 'static {
     const NAME: &'static str;
     /// Its id in storage and on the network. Unique among kinds; never changes once released. Not 0.
     const TAG: u16;
-    /// Whether the state of its entities outlives a leader.
+    /// Whether the state of its entities survives a change of leader.
     const DURABILITY: Durability = Durability::Durable;
-    /// Names one entity within the kind. Its bytes alone choose the slot: entities of several
-    /// kinds with one key live together, and messages between them never leave their shard. Its text
-    /// is what paths, consoles and transcripts show.
+    /// Identifies one entity within the kind. Its bytes alone choose the slot: entities of several kinds with the same
+    /// key are colocated, and messages between them never leave their shard. Paths, consoles and transcripts show its
+    /// text.
     type Key: Key + Display + FromStr;
     /// Every command, as a tuple. An entity that handles fewer does not compile.
     type Commands;
@@ -28,12 +28,11 @@ pub trait Kind: 'static {
     type Queries;
 }
 
-/// Tags that follow from names: behind those that were given by hand, before those of the runtime.
+/// The range of tags derived from names: above the manually assigned ones, below those of the runtime.
 const TAGS: std::ops::Range<u16> = 1_024..60_000;
 
-/// The tag of a kind that was not given one: it follows from the name, so that services written side by side
-/// need not agree on numbers. Two names may meet in one tag; the registry refuses that, and the newer kind is
-/// then given another one by hand.
+/// Derives the tag of a kind from its name, so that independent services need not agree on numbers. Two names may
+/// collide; the registry refuses that, and the newer kind then gets a manual tag.
 pub const fn tag_of(name: &str) -> u16 {
     tag_within(&TAGS, name)
 }
@@ -51,14 +50,13 @@ const fn tag_within(tags: &std::ops::Range<u16>, name: &str) -> u16 {
     tags.start + (crate::storable::hash(name, &[]) % (tags.end - tags.start) as u32) as u16
 }
 
-/// Whether state outlives a leader.
+/// Whether state survives a change of leader.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Durability {
     /// Head, rows and streams are committed.
     Durable,
-    /// Head and rows live in the leader's memory only, start again from `Default` after a move, and
-    /// are refilled by callers. Messages sent are durable all the same. Streams and wake-ups are not
-    /// allowed: both promise what memory cannot keep.
+    /// Head and rows live in the leader's memory only, restart from `Default` after a move, and are refilled by
+    /// callers. Sent messages are still durable. Streams and wake-ups are not allowed, because both need durability.
     Ephemeral,
 }
 
@@ -76,7 +74,7 @@ pub trait Command: Data + Form {
     type Reply: Data + Form;
     /// The error type of the handler. A refusal changes nothing.
     type Error: Refusal;
-    /// Whether it makes room, or is needed by what does: it is taken even when the disk is full.
+    /// Whether it frees space, or is needed by a command that does. It is accepted even when the disk is full.
     const FREES_SPACE: bool = false;
 }
 
@@ -176,7 +174,8 @@ where
     const HAS_LONG_ANSWERS: bool = false;
 
     /// Whether the entity with this encoded key is volatile, whatever its kind is: it is [`Durability::Ephemeral`], and
-    /// is never evicted from memory. It outlasts splits and planned changes of the leader, and has to bound its own size.
+    /// is never evicted from memory. It survives splits and planned changes of the leader, and has to bound its own
+    /// size.
     fn is_volatile(_key: &[u8]) -> bool {
         false
     }
@@ -188,9 +187,9 @@ where
     note = "write `impl Handle<{C}> for {Self}`"
 )]
 pub trait Handle<C: Command>: Sized {
-    /// Handles `command` as one transaction: check, then change, then tell.
+    /// Handles `command` as one transaction: check, then change, then send.
     ///
-    /// Must be a pure function of its arguments: it may run several times before it counts once.
+    /// Must be a pure function of its arguments: it may run several times, and only one run takes effect.
     ///
     /// # Errors
     ///
@@ -208,6 +207,6 @@ pub trait Answer<Q: Query>: Sized {
     ///
     /// # Errors
     ///
-    /// Returns `Err` when there is nothing to answer.
+    /// Returns `Err` to refuse the query.
     fn answer(&self, query: Q, view: &Context<'_, Self>) -> Result<Q::Reply, Q::Error>;
 }

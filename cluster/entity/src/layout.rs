@@ -54,7 +54,7 @@ impl Layout {
         encoded.map_err(|error| error.to_string())
     }
 
-    /// The JSON of encoded bytes, or why there is none.
+    /// The JSON of encoded bytes, or the decoding error.
     pub fn text(&self, bytes: &[u8]) -> String {
         (self.show)(bytes).unwrap_or_else(|error| error.to_string())
     }
@@ -90,7 +90,7 @@ impl Layouts {
 }
 
 impl Family {
-    /// Everything that is stored or sent of this kind, once each, in the order of names.
+    /// The layouts of all types that this kind stores or sends, without duplicates, ordered by name.
     pub fn layouts(&self) -> Vec<Layout> {
         let entries = self.commands.iter().chain(&self.queries).map(|it| it.layouts);
         let sent = entries.flat_map(|it| [it.request, it.reply, it.refusal]);

@@ -9,7 +9,7 @@ pub const HEAD_BYTES_MAX: usize = 64 * 1024;
 /// Longest row or stream item, in bytes.
 pub const ROW_BYTES_MAX: usize = 64_000;
 
-/// Longest encoded key of a row, in bytes: holds the key of an object in S3 (1,024 bytes) and what goes with it.
+/// Longest encoded key of a row, in bytes. It fits the key of an S3 object (1,024 bytes) with further fields.
 pub const ROW_KEY_BYTES_MAX: usize = 1_100;
 
 /// Longest body of a command or query, in bytes. A command may become a row.
@@ -24,13 +24,13 @@ pub const ANSWER_BYTES_MAX: usize = 1_000_000;
 /// Longest answer of an entity that [has long ones](crate::Entity::HAS_LONG_ANSWERS), in bytes.
 pub const LONG_ANSWER_BYTES_MAX: usize = 512 << 20;
 
-/// Most rows in one answer to a scan. More is a page.
+/// Most rows that one scan returns. Read more in pages.
 pub const SCAN_ROWS_MAX: usize = 1_000;
 
 /// Most rows written by one command.
 pub const ROWS_WRITTEN_MAX: usize = 4_096;
 
-/// Most messages sent by one command, counted by target. More is a paging entity.
+/// Most messages sent by one command, counted by target. A larger fan-out has to be spread over several commands.
 pub const MESSAGES_MAX: usize = 1_024;
 
 /// Most wake-ups set by one command.

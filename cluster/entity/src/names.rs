@@ -1,4 +1,4 @@
-//! Names of types, which routes, channels and commands go by.
+//! Names of types, from which routes, channels and commands get theirs.
 
 /// The last part of a type's path.
 pub(crate) fn type_name<T>() -> &'static str {
@@ -9,7 +9,7 @@ fn last_part(path: &str) -> &str {
     path.rsplit("::").next().unwrap_or(path)
 }
 
-/// The folder that a type is declared in: the part of its path behind the crate.
+/// The top-level module of a type: the part of its path after the crate.
 pub(crate) fn folder_name<T>() -> &'static str {
     std::any::type_name::<T>().split("::").nth(1).unwrap_or_default()
 }

@@ -16,7 +16,7 @@ use crate::{
     Release,
 };
 
-/// Most steps of one operation: more is a loop.
+/// Most steps of one operation. More indicate an endless loop.
 pub const STEPS_MAX: usize = 64;
 
 /// Most entities asked in one step.
@@ -34,7 +34,7 @@ pub trait Operation: Form + Clone + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// [`Stop::Suspended`] until everything is known, then perhaps a refusal.
+    /// [`Stop::Suspended`] while a step is pending, or a refusal.
     fn run(&self, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop>;
 }
 
@@ -113,7 +113,7 @@ impl<'a> Operating<'a> {
         self.next
     }
 
-    /// The commands that wait for others of their kind. They count only if the run has replied or refused.
+    /// The mergeable commands of this run. They count only if the run has replied or refused.
     pub fn into_gathered(self) -> Vec<Gathered> {
         self.gathered
     }
@@ -139,10 +139,6 @@ impl<'a> Operating<'a> {
 
     /// An id for something new. A repeat under the same `Idempotency-Key` gets the same one, with the
     /// time of the first attempt in it.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn request(&mut self) -> Result<Id, Stop> {
         let Done::Request(id) = self.step(|| Step::Request)? else { unreachable!("{MISPLACED}") };
         Ok(*id)
@@ -202,10 +198,6 @@ impl<'a> Operating<'a> {
     }
 
     /// As [`Operating::ask`], for a query that is encoded already.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop`]
     pub fn ask_one(&mut self, request: Request) -> Result<&'a Outcome, Stop> {
         Ok(self.answers(vec![request], Step::Ask)?.last().expect("one answer for each question"))
     }
@@ -218,7 +210,7 @@ impl<'a> Operating<'a> {
     ///
     /// # Panics
     ///
-    /// Above [`ASKED_MAX`] questions: the caller has to make pages.
+    /// Above [`ASKED_MAX`] queries: the caller has to send them in pages.
     pub fn ask_many<Q: Query>(
         &mut self,
         questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
@@ -226,8 +218,8 @@ impl<'a> Operating<'a> {
         self.questions(questions, Step::Ask)
     }
 
-    /// Asks many entities through the read cache: an answer may be as old as a second, and mostly costs
-    /// nothing. All callers share it, so the entities are asked by [`Caller::Anyone`].
+    /// Queries many entities through the read cache: an answer may be up to a second old, and is usually free. All
+    /// callers share the cache, so the entities see [`Caller::Anyone`].
     ///
     /// # Errors
     ///
@@ -256,7 +248,7 @@ impl<'a> Operating<'a> {
         Ok(self.questions([(of, query)], Step::AskRecentAsCaller)?.remove(0))
     }
 
-    /// Asks two kinds of questions in one step, as [`Operating::ask_many_recent`] does.
+    /// Sends two types of queries in one step, as [`Operating::ask_many_recent`] does.
     ///
     /// # Errors
     ///
@@ -273,7 +265,7 @@ impl<'a> Operating<'a> {
         self.both::<A, B>(requests(first), requests(second), Step::AskRecent)
     }
 
-    /// Asks two kinds of questions in one step.
+    /// Sends two types of queries in one step.
     ///
     /// # Errors
     ///
@@ -303,10 +295,6 @@ impl<'a> Operating<'a> {
     /// Asks many entities for an overview: an entity that does not answer within two seconds, because its shard has no leader,
     /// is `None`, and does not end the operation.
     ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
-    ///
     /// # Panics
     ///
     /// As [`Operating::ask_many`].
@@ -335,7 +323,7 @@ impl<'a> Operating<'a> {
         self.answers(asked, step).and_then(decode_all)
     }
 
-    /// The encoded answers to questions. No questions take no step.
+    /// The encoded answers to queries. An empty list takes no step.
     fn answers(
         &mut self,
         asked: Vec<Request>,
@@ -353,10 +341,6 @@ impl<'a> Operating<'a> {
     }
 
     /// Asks a view of the node. None if it is not there, is overloaded, or answers with no bytes. `question` runs once.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn ask_view<Q: Data, A: Data>(
         &mut self,
         view: &'static str,
@@ -383,10 +367,6 @@ impl<'a> Operating<'a> {
     }
 
     /// As [`Operating::call`], for a command that is encoded already.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop`]
     pub fn call_one(&mut self, request: &dyn Fn() -> Request) -> Result<&'a Outcome, Stop> {
         let Done::Outcome(outcome) = self.step(|| Step::Call(request()))? else {
             unreachable!("{MISPLACED}")
@@ -422,7 +402,7 @@ impl<'a> Operating<'a> {
             self.is_unsupported = matches!(first, Done::Unsupported);
             return if self.is_unsupported { Err(Stop::Suspended) } else { Ok(first) };
         }
-        // A run that goes on although it was suspended asks for nothing more.
+        // A run that ignores its suspension must not request further steps.
         if self.is_suspended {
             return Err(Stop::Suspended);
         }

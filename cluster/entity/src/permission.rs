@@ -114,7 +114,7 @@ impl Permission {
             || method != "GET" && self.audit != Audit::Off
     }
 
-    /// Whether a key with these scopes may send a request. While its resource is not known, a key for any one may.
+    /// Whether a key with these scopes may send a request. While the resource is unknown, a key for any resource may.
     pub fn admits(&self, scopes: &[String], method: &str, resource: Option<&str>) -> bool {
         let Some(own) = self.scope else { return true };
         let is_read = method == "GET";

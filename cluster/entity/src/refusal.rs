@@ -6,13 +6,13 @@ use crate::{Data, Never};
 /// An error response: the problem details of RFC 9457.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Problem {
-    /// Which problem it is.
+    /// Its HTTP status and stable code.
     pub class: ProblemClass,
-    /// This occurrence of it, in a sentence, with what to do.
+    /// A sentence that describes this occurrence, and says what to do.
     pub detail: String,
 }
 
-/// A problem that can occur: part of a contract.
+/// A type of error response, as part of an API's contract.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct ProblemClass {
     /// HTTP status.
@@ -52,8 +52,8 @@ impl Refusal for Never {
 
 /// Declares refusals: each with its fields, HTTP status, stable code and sentence, once.
 ///
-/// The sentence is its documentation as well. What it says in braces is a field of the refusal, or a
-/// constant. The fields are documented by their names: these have a unit.
+/// The sentence also serves as its documentation. A name in braces is a field of the refusal, or a constant. The fields
+/// have no comments, so their names should include the unit.
 ///
 /// Mark a case `#[retired]` if no handler produces it but stored replies may hold it. It still decodes and has its problem,
 /// but the description of the API leaves it out.

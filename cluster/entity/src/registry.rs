@@ -42,7 +42,7 @@ impl Registry {
     ///
     /// # Panics
     ///
-    /// When a name or a tag is used twice: an error of the programmer, found at every start.
+    /// If a name or a tag is used twice. This programming error shows at every start.
     pub fn add<E>(&mut self)
     where
         E: Entity,
@@ -124,11 +124,11 @@ pub struct Family {
     pub(crate) versions: fn() -> Versions,
     /// Whether bytes are a key of this kind.
     pub is_key: fn(&[u8]) -> bool,
-    /// A key's text.
+    /// Formats an encoded key as text.
     pub show_key: fn(&[u8]) -> String,
-    /// The key that has a text.
+    /// Parses the text of a key, and encodes it.
     pub key_of: fn(&str) -> Option<Vec<u8>>,
-    /// Brings an entity into memory, from its committed head, if it has one.
+    /// Loads an entity from its committed head, or from `Default` if it has none.
     pub load: Load,
     /// [`Entity::INSPECTION`]
     pub inspection: Inspection,
@@ -142,7 +142,7 @@ pub struct Family {
 /// Brings an entity into memory.
 pub type Load = fn(Option<&[u8]>) -> Result<Box<dyn Live>, DataError>;
 
-/// A command or a query.
+/// The type-erased descriptor of a command or query.
 #[derive(Debug)]
 pub struct Entry {
     /// Its tag.
@@ -177,7 +177,7 @@ impl Entry {
         if is_whole { text } else { redacted.to_string() }
     }
 
-    /// The JSON of an encoded request, or why there is none.
+    /// The JSON of an encoded request, or the decoding error.
     pub fn show(&self, body: &[u8]) -> String {
         (self.show)(body).unwrap_or_else(|error| error.to_string())
     }
@@ -206,11 +206,10 @@ impl Outcome {
 
 /// An activation: one entity in memory.
 pub trait Live: Send {
-    /// Runs the handler of `command`. Changes nothing here: its result is in `effects` and in
-    /// the outcome.
+    /// Runs the handler of `command`. It does not modify `self`: the changes are in `effects` and in the result.
     fn run(&self, scope: &Scope<'_>, effects: &mut Effects, command: u16, body: &[u8]) -> Ran;
 
-    /// Runs the answer to `query`.
+    /// Runs the handler of `query`.
     fn ask(&self, scope: &Scope<'_>, query: u16, body: &[u8]) -> Ran;
 
     /// The head, encoded.
@@ -229,25 +228,25 @@ pub enum Ran {
     Done {
         /// Its return value.
         outcome: Outcome,
-        /// The entity from now on, when its head has other bytes than before.
+        /// The new state of the entity, if its encoded head has changed.
         changed: Option<Changed>,
     },
-    /// It needs what is not in memory.
+    /// It needs rows that are not in memory.
     Miss(Want),
     /// It reached a limit.
     Limit(Limit),
     /// It panicked with this message.
     Panicked(String),
-    /// The body is not what its tag says, the tag is unknown, the key of a row is invalid, or a value needs a release that
-    /// is not finalized.
+    /// The body does not match its tag, the tag is unknown, the key of a row is invalid, or a value needs a release
+    /// that is not finalized.
     Malformed,
 }
 
 /// A head that a command changed.
 pub struct Changed {
-    /// Its bytes.
+    /// The encoded head.
     pub head: Bytes,
-    /// The entity that has it.
+    /// The entity with the new head.
     pub live: Box<dyn Live>,
 }
 
@@ -258,10 +257,6 @@ pub struct NotInContract;
 /// The commands of a contract, all handled by `E`. Implemented for tuples.
 pub trait CommandSet<E> {
     /// Finds the handler for a tag and runs it.
-    ///
-    /// # Errors
-    ///
-    /// [`NotInContract`]
     fn run(
         head: &mut E,
         cx: &mut Context<'_, E>,
@@ -275,11 +270,7 @@ pub trait CommandSet<E> {
 
 /// The queries of a contract, all answered by `E`. Implemented for tuples.
 pub trait QuerySet<E> {
-    /// Finds the answer for a tag and runs it.
-    ///
-    /// # Errors
-    ///
-    /// [`NotInContract`]
+    /// Finds the handler for a tag and runs it.
     fn run(head: &E, cx: &Context<'_, E>, tag: u16, body: &[u8]) -> Result<Outcome, NotInContract>;
 
     /// Describes the queries.
@@ -349,7 +340,7 @@ macro_rules! sets {
     };
 }
 
-/// Sets of all lengths, up to that of a list.
+/// Implements the set traits for tuples of all lengths, up to that of the given list.
 macro_rules! all_sets {
     ([$($name:ident)*]) => { sets!($($name)*); };
     ([$($name:ident)*] $next:ident $($rest:ident)*) => {

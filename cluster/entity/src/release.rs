@@ -8,8 +8,8 @@ use bytes::Bytes;
 use crate::Data;
 use crate::registry::NotInContract;
 
-/// The version of a cluster: what every one of its nodes can read. Raised by an explicit command
-/// after a rolling upgrade, never by a restart.
+/// The version of a cluster: the release whose layouts all its nodes can read. Raised by an explicit command after a
+/// rolling upgrade, never by a restart.
 ///
 /// `Release(4)` is release 4 of roost. In the handlers of an application, the upper ten bits hold the
 /// [application's release](Self::application) as well. Releases are ordered by roost's first.
@@ -120,7 +120,7 @@ pub(crate) fn encoded_request<D: Data>(request: &D) -> Bytes {
     }
 }
 
-/// Encodes a reply. Unlike state, it does without the fields that the cluster's release lacks.
+/// Encodes a reply. Unlike state, a reply may drop the fields that the cluster's release lacks.
 pub(crate) fn encoded_reply<D: Data>(reply: &D, release: Release) -> Bytes {
     if const { D::IS_APPLICATION }
         && release.application() < D::RELEASE.0

@@ -5,9 +5,9 @@ use serde_json::value::{RawValue, to_raw_value};
 /// The response of a route.
 #[derive(Clone, Debug)]
 pub enum Reply {
-    /// JSON, written out; `null` is nothing at all.
+    /// Serialized JSON. `null` means an empty response.
     Json(Box<RawValue>),
-    /// Another address.
+    /// An HTTP redirect.
     Redirect(Redirect),
     /// Bytes, whole or in ranges.
     Content(Content),
@@ -24,7 +24,7 @@ impl Reply {
     }
 }
 
-/// How the reply of a route is described.
+/// The format of a route's response, for the API's description.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ReplyForm {
     /// As its schema says.
@@ -68,7 +68,7 @@ pub struct Content {
     pub bytes: Vec<u8>,
 }
 
-/// The number is no status of a redirect.
+/// The number is not the status of a redirect.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoRedirect;
 
@@ -79,7 +79,7 @@ impl std::fmt::Display for NoRedirect {
 }
 
 impl RedirectStatus {
-    /// Whether clients may keep it, and not ask again.
+    /// Whether clients may cache the redirect.
     pub fn is_permanent(self) -> bool {
         matches!(self, Self::MovedPermanently | Self::PermanentRedirect)
     }

@@ -40,7 +40,7 @@ impl Method {
         matches!(self, Self::Post | Self::Put | Self::Patch)
     }
 
-    /// As HTTP writes it.
+    /// The method's name in HTTP.
     pub fn name(self) -> &'static str {
         match self {
             Self::Get => "GET",
@@ -66,11 +66,11 @@ pub enum Access {
 /// The target entity of a route.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Of {
-    /// The one that has the caller's account as its key.
+    /// The entity whose key is the caller's account.
     Caller,
-    /// The one whose key is this part of the path.
+    /// The entity whose key is this path parameter.
     Path(&'static str),
-    /// The only one of its kind, by its key.
+    /// A singleton entity, with its key.
     Only(&'static str),
 }
 
@@ -111,11 +111,11 @@ pub struct Route {
     pub reply: fn(&mut SchemaGenerator) -> Schema,
     /// The format of the response.
     pub form: ReplyForm,
-    /// The field of an item that is the cursor for those behind it, if the list takes no limit of its own.
+    /// The field of an item that is the cursor for the following items, if the list takes no limit of its own.
     pub item_cursor: Option<&'static str>,
     /// Headers of the request that are fields of the operation, with the names of the fields.
     pub headers: Vec<(&'static str, &'static str)>,
-    /// Whether a body of any type may come, which says nothing.
+    /// Whether a request body of any type is accepted and ignored.
     pub ignores_body: bool,
     /// For how many seconds the caller's browser may keep a reply.
     pub max_age_seconds: Option<u32>,
@@ -131,10 +131,10 @@ impl fmt::Debug for Route {
     }
 }
 
-/// The input is not what the route's schema says.
+/// The input does not match the route's schema.
 pub const INVALID_INPUT: ProblemClass = ProblemClass { status: 422, code: "invalid_input" };
 
-/// A part of the path is not of its type: nothing can be there.
+/// A path parameter is not of its type, so the resource cannot exist.
 pub const NOT_FOUND: ProblemClass = ProblemClass { status: 404, code: "not_found" };
 
 impl Route {
@@ -144,7 +144,7 @@ impl Route {
         C: Command + Sync,
     {
         let run = move |input: &Input, cx: &mut Operating<'_>| {
-            // The run behind the command only tells what came of it.
+            // The replay after the command only needs to return its outcome.
             if let Some(outcome) = cx.called::<C>() {
                 return Ok(json(&outcome?));
             }
@@ -279,28 +279,28 @@ impl Route {
         self
     }
 
-    /// Gives a header of the request to a field of the operation, a text that may be missing. Over a socket it is.
+    /// Passes a request header to a field of the operation, an optional text. Over a socket it is always missing.
     #[must_use]
     pub fn header(mut self, name: &'static str, field: &'static str) -> Self {
         self.headers.push((name, field));
         self
     }
 
-    /// Ignores a request body of any type. For clients that are not ours, and send one of their own.
+    /// Ignores a request body of any type, for third-party clients that send one.
     #[must_use]
     pub fn ignores_body(mut self) -> Self {
         self.ignores_body = true;
         self
     }
 
-    /// Lets the caller's browser keep a reply.
+    /// Lets the caller's browser cache a reply.
     #[must_use]
     pub fn cached(mut self, max_age_seconds: u32) -> Self {
         self.max_age_seconds = Some(max_age_seconds);
         self
     }
 
-    /// The tag of the kind that it leads to. An operation has none.
+    /// The tag of the target kind. An operation has none.
     pub fn kind(&self) -> Option<u16> {
         self.target.map(|it| it.0)
     }
@@ -311,8 +311,6 @@ impl Route {
     }
 
     /// Runs the operation once; see [`crate::operation`].
-    ///
-    /// # Errors
     ///
     /// [`Stop`]
     pub fn run(&self, input: &Input, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
@@ -327,7 +325,7 @@ fn parse<K: FromStr, F: Form>(of: Of, input: &Input, cx: &Operating<'_>) -> Resu
     Ok((key, fields(input, Some(name))?))
 }
 
-/// What the key of the entity is called in a request, and its text.
+/// The name and the text of the entity's key in a request.
 fn key_text(of: Of, input: &Input, cx: &Operating<'_>) -> Result<(&'static str, String), Stop> {
     Ok(match of {
         Of::Caller => ("account", cx.account()?.to_string()),
@@ -372,17 +370,13 @@ fn json<R: Form>(reply: &R) -> Reply {
 }
 
 /// Reads a field of a `PATCH` so that `null` differs from a missing field. Use it with `#[serde(default, deserialize_with)]`.
-///
-/// # Errors
-///
-/// The value is no `T`.
 pub fn present<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
     from: D,
 ) -> Result<Option<T>, D::Error> {
     T::deserialize(from).map(Some)
 }
 
-/// Whether anyone may ask for what `access` protects.
+/// Whether `access` admits the caller.
 pub fn admits(access: Access, caller: &Caller) -> bool {
     match access {
         Access::Anyone => true,

@@ -17,7 +17,7 @@ const WINDOW_WRITES: usize = 32;
 #[derive(Clone, Debug, Default)]
 pub struct Gaps(RefCell<BTreeMap<Vec<u8>, Vec<u8>>>);
 
-/// Reads a range, or says which stored rows are missing.
+/// Reads a range, or returns the stored rows that must be fetched first.
 pub(crate) fn scan(
     state: &dyn State,
     effects: &Effects,
@@ -31,7 +31,7 @@ pub(crate) fn scan(
         }
         let (written, limit) = (first_writes(effects, &rest), rest.limit);
         let last = written.get(limit + WINDOW_WRITES - 1);
-        // A row removed here may hide one that is there: ask for as many more.
+        // Each removal in this transaction may hide a stored row, so the limit is raised by the number of writes.
         let mut window = Range { limit: limit + written.len(), ..rest };
         let next = last.map(|(key, _)| match order {
             Order::Up => (after(key), std::mem::replace(&mut window.to, after(key))),
@@ -58,7 +58,7 @@ pub(crate) fn scan(
 fn first_writes<'a>(effects: &'a Effects, range: &Range) -> Vec<(&'a [u8], Option<&'a Bytes>)> {
     let written = effects.rows.range::<Vec<u8>, _>(&range.from..&range.to);
     let written = written.map(|(key, row)| (&key[..], row.as_ref()));
-    // Writes behind the first `limit` rows that were written cannot be part of the result.
+    // Writes after the first `limit` written rows cannot be part of the result.
     let (mut rows, count) = (0, range.limit + WINDOW_WRITES);
     let is_needed = |(_, row): &(_, Option<&Bytes>)| {
         rows += usize::from(row.is_some());

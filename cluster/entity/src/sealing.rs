@@ -1,4 +1,4 @@
-//! Sealing: authenticated encryption of stored credentials, under keys that are in no row.
+//! Sealing: authenticated encryption of stored credentials, under keys that are never stored in the cluster's rows.
 //!
 //! A sealed value is a nonce, then the ChaCha20-Poly1305 ciphertext with its tag. The nonce is an HMAC of purpose and
 //! value, so sealing needs no random numbers. That reveals only whether two values of one purpose are equal.
@@ -15,7 +15,7 @@ use crate::{Data, Key, ProblemClass, Release, Table};
 /// A request needs a credential that no key of the node opens.
 pub const LOCKED: ProblemClass = ProblemClass { status: 503, code: "credential_locked" };
 
-/// How a sealed field begins. The sealed value follows in base64url.
+/// The prefix of a sealed field. The sealed value follows in base64url.
 const PREFIX: &str = "roost-sealed:";
 
 /// Visits each field of a row that holds a credential, with its name for operators. See [`Table::CREDENTIALS`].

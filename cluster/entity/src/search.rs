@@ -21,7 +21,7 @@ pub struct Document {
     pub audience: Option<Vec<Readers>>,
     /// The text that is searched. The first line of a `page`, a `file` or a `drive` is its title.
     pub text: String,
-    /// Names by whose beginnings it is suggested.
+    /// Names for prefix suggestions.
     pub names: Vec<String>,
     /// Its hashtags, in their normal form.
     pub tags: Vec<String>,
@@ -32,11 +32,11 @@ pub struct Document {
 /// Accounts that may find a document.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Readers {
-    /// This one.
+    /// One account.
     Account(Id),
     /// The followers of an account.
     FollowersOf(Id),
-    /// Those who read a conversation.
+    /// The members of a conversation.
     MembersOf(Id),
 }
 

@@ -19,7 +19,8 @@ use crate::{Channel, ChannelType, Command, Route, Setting};
 pub struct Service {
     /// Its name, which is unique within a program.
     pub name: &'static str,
-    /// Where it was made, which tells one service that is added twice from two of one name.
+    /// The source location that created it, which distinguishes one service that is added twice from two of the same
+    /// name.
     pub origin: &'static Location<'static>,
     /// Whether it has an entity of an application.
     pub is_application: bool,
@@ -147,7 +148,7 @@ impl Service {
     ///
     /// # Panics
     ///
-    /// When a tag is used twice: an error of the programmer, found at every start.
+    /// If a tag is used twice. This programming error shows at every start.
     pub fn register(&self, registry: &mut Registry) {
         self.try_register(registry).unwrap_or_else(|error| panic!("{error}"));
     }
@@ -173,7 +174,7 @@ impl Service {
         Ok(())
     }
 
-    /// Checks that everything exists that it refers to.
+    /// Checks that all services and kinds that it refers to exist.
     fn check(&self, services: &[Self], registry: &Registry) -> Result<(), ApplicationError> {
         let missing =
             |needed| Err(ApplicationError::ServiceMissing { service: self.name.into(), needed });
@@ -195,7 +196,7 @@ impl Service {
                 });
             }
         }
-        // Routes of roost's own also lead to shards, which no registry has.
+        // Built-in routes may also address shards, which no registry has.
         kinds.retain(|(tag, _)| self.is_application || APPLICATION_TAGS.contains(tag));
         let absent = kinds.iter().find(|(tag, _)| registry.kind(*tag).is_none());
         absent.map_or(Ok(()), |(_, kind)| missing(format!("the kind {kind}")))

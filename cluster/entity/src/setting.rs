@@ -1,4 +1,4 @@
-//! Numbers that an operator may change.
+//! Settings: numbers that an operator may change.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -49,7 +49,7 @@ impl Settings {
     }
 }
 
-/// A setting as the gateway sees it.
+/// The type-erased descriptor of a setting.
 #[derive(Clone, Copy, Debug)]
 pub struct SettingType {
     /// [`Setting::NAME`]
@@ -61,7 +61,7 @@ pub struct SettingType {
 }
 
 impl SettingType {
-    /// A setting as it is declared.
+    /// The descriptor of a setting.
     pub fn of<S: Setting>() -> Self {
         Self { name: S::NAME, default: S::DEFAULT, set: Settings::set::<S> }
     }

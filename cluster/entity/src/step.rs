@@ -1,4 +1,4 @@
-//! Steps of an operation: its needs from the gateway, and their results.
+//! Steps of an operation: its requests to the gateway, and their results.
 
 use std::fmt::Debug;
 use std::panic::RefUnwindSafe;
@@ -13,7 +13,7 @@ use crate::{Address, Id, Operating, Stop};
 /// A request to one entity, encoded.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Request {
-    /// To whom.
+    /// The receiver.
     pub to: Address,
     /// Tag of the command or query.
     pub tag: u16,
@@ -32,7 +32,7 @@ pub enum Step {
     AskRecent(Vec<Request>),
     /// Answers to queries of the caller, each at most a second old.
     AskRecentAsCaller(Vec<Request>),
-    /// Answers to queries, as far as there are some soon.
+    /// Answers to queries, without those that time out.
     AskReachable(Vec<Request>),
     /// The answer of a view of the node, such as the search index: its name, and the encoded question.
     AskView(&'static str, Bytes),
@@ -40,20 +40,20 @@ pub enum Step {
     Call(Request),
     /// A salted hash of a password.
     HashPassword(String),
-    /// Whether a password has a hash. Takes as long when there is none.
+    /// Whether a password matches a hash. Takes as long when there is no hash.
     VerifyPassword {
-        /// What the caller gave.
+        /// The password that the caller gave.
         password: String,
-        /// What is stored.
+        /// The stored hash.
         hash: Option<String>,
     },
-    /// 32 bytes that cannot be guessed.
+    /// 32 cryptographically random bytes.
     Secret,
     /// An id that a repeat of the request gets again.
     Request,
     /// The signature of a text.
     Sign(String),
-    /// Some time to pass.
+    /// A sleep.
     Pause(Duration),
 }
 
@@ -153,7 +153,7 @@ pub enum Done {
     Unsupported,
 }
 
-/// Takes the steps of a running operation.
+/// Performs the steps of a running operation.
 pub trait Performer: Debug + RefUnwindSafe + Sync {
     /// Begins a step, and returns its result if that is there at once. Otherwise the operation is suspended.
     fn begin(&self, step: Step) -> Option<&Done>;

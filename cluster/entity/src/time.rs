@@ -29,7 +29,7 @@ use crate::Key;
 pub struct Time(pub u64);
 
 impl Time {
-    /// The end of what a text can say: the last microsecond of the year 9999.
+    /// The latest time that RFC 3339 can express: the last microsecond of the year 9999.
     pub const MAX: Self = Self(253_402_300_799_999_999);
 
     /// Microseconds since 1970.
@@ -46,7 +46,7 @@ impl Time {
 impl Add<Duration> for Time {
     type Output = Self;
 
-    /// Ends at [`Time::MAX`].
+    /// Saturates at [`Time::MAX`].
     fn add(self, duration: Duration) -> Self {
         let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
         Self(self.0.saturating_add(micros)).min(Self::MAX)
@@ -56,7 +56,7 @@ impl Add<Duration> for Time {
 impl Sub<Duration> for Time {
     type Output = Self;
 
-    /// Ends at zero.
+    /// Saturates at zero.
     fn sub(self, duration: Duration) -> Self {
         let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
         Self(self.0.saturating_sub(micros))
@@ -103,7 +103,7 @@ fn date(days: u64) -> (u64, u64, u64) {
     (cycle * 400 + year + carry, month, day)
 }
 
-/// The text is no moment: expected a date and time of RFC 3339.
+/// The text is not a date and time of RFC 3339.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoTime;
 
@@ -166,7 +166,7 @@ fn offset_micros(zone: &[u8]) -> Option<i64> {
     }
 }
 
-/// The day of a date, if there is such a date. [`date`] is monotonic: search it.
+/// The day number of a date, if the date is valid. Found by searching [`date`], which is monotonic.
 fn day_of(wanted: (u64, u64, u64)) -> Option<u64> {
     let (mut low, mut high) = (0, 27 * DAYS_IN_400_YEARS);
     while low < high {

@@ -21,7 +21,7 @@ use crate::sealing::Sealer;
 use crate::setting::Settings;
 use crate::{Caller, Durability, Id, ProblemClass, Release, Time};
 
-/// First byte of an entity's own keys: which part of it they name.
+/// First byte of a key within an entity, which gives the type of the row.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
 pub enum Part {
@@ -29,8 +29,8 @@ pub enum Part {
     Head = 0,
     /// A row: table tag, key.
     Row = 1,
-    /// How long a stream is: stream tag. The last item says it too, but is not found by a key: appending to a stream
-    /// that is not in memory would have to look into every table.
+    /// The length of a stream: stream tag. The last item implies it too, but finding that takes a scan, which for a
+    /// stream that is not in memory would search every table.
     Stream = 2,
     /// An item of a stream: stream tag, offset.
     Item = 3,
@@ -68,13 +68,13 @@ pub struct Range {
     pub from: Vec<u8>,
     /// Before this key.
     pub to: Vec<u8>,
-    /// From which end.
+    /// The direction of the scan.
     pub order: Order,
     /// Most rows.
     pub limit: usize,
 }
 
-/// From which end a range is read.
+/// The direction of a scan.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Order {
     /// Smallest key first.
@@ -86,7 +86,7 @@ pub enum Order {
 /// Why a handler was unwound.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Halt {
-    /// This is not in memory.
+    /// These rows are not in memory.
     Miss(Want),
     /// A limit was reached.
     Limit(Limit),
@@ -184,13 +184,13 @@ pub struct Effects {
     pub events: Vec<(u16, Bytes)>,
     /// Stream items appended: stream tag, offset, item as followers get it.
     pub appended: Vec<(u8, Offset, Bytes)>,
-    /// How many ids the record has given out, those of earlier commands included.
+    /// How many ids the record has allocated, including those of earlier commands.
     pub ids: u32,
-    /// State of the random numbers.
+    /// State of the random number generator.
     pub chance: u64,
     /// The size of these effects in a record, in bytes, roughly.
     pub bytes: usize,
-    /// The share of the rows of tables in that.
+    /// The part of `bytes` that is rows of tables.
     pub table_bytes: usize,
     /// Ranges that scans have found empty.
     pub gaps: Gaps,
@@ -203,7 +203,7 @@ pub struct Effects {
 pub struct Message {
     /// Kind of the receivers.
     pub kind: u16,
-    /// Which command.
+    /// Tag of the command.
     pub command: u16,
     /// The encoded command.
     pub body: Bytes,
@@ -213,12 +213,12 @@ pub struct Message {
     pub refused: Option<(u16, Bytes)>,
 }
 
-/// A command to oneself, later.
+/// A timer: a command from an entity to itself.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct WakeUp {
-    /// Not before.
+    /// The due time.
     pub at: Time,
-    /// Which command.
+    /// Tag of the command.
     pub command: u16,
     /// The encoded command.
     pub body: Bytes,
@@ -392,7 +392,7 @@ impl<'a> Transaction<'a> {
     ) {
         stop_above(BODY_BYTES_MAX, body.len(), Limit::BodyBytes);
         let mut sent: usize = self.effects.messages.iter().map(|it| it.targets.len()).sum();
-        // Each shard among the targets gets the body once more, and who knows how many there are.
+        // The body is copied for each target shard, and their number is not known here.
         let bytes = body.len() + refused.as_ref().map_or(0, |(_, body)| body.len());
         let mut message = Message { kind, command, body, targets: Vec::new(), refused };
         for target in targets {
@@ -442,10 +442,10 @@ impl<'a> Transaction<'a> {
     }
 }
 
-/// What an effect takes in a record besides its key and value, in bytes, rounded up.
+/// Overhead of an effect in a record besides its key and value, in bytes, rounded up.
 const EFFECT_BYTES: usize = 48;
 
-/// One in so many reads and bulk writes of single rows is a yield point, because that reads the clock.
+/// One in this many reads and bulk writes of single rows is a yield point. Not each, because that reads the clock.
 const YIELD_ACCESSES: u8 = 8;
 
 fn item_key(stream: u8, offset: Offset) -> Vec<u8> {

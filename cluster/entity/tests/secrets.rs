@@ -1,4 +1,4 @@
-//! What is secret does not come into a log by accident.
+//! Secrets do not leak into logs.
 
 use entity::data;
 

@@ -94,7 +94,7 @@ fn damaged_bytes_never_panic() {
     for length in 0..whole.len() {
         assert!(Name::decode(&whole[..length]).is_err(), "{length} bytes");
     }
-    // What a flip yields is the checksum's business (`entity::header`), not that of the layout.
+    // Detecting bit flips is the job of the checksum (`entity::header`), not of the layout.
     let readable = |at: usize, bit: u32| {
         let mut damaged = whole.clone();
         damaged[at] ^= 1 << bit;

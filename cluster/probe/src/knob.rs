@@ -1,4 +1,4 @@
-//! Limits and times that may be others, and how far.
+//! Knobs: limits and timeouts that a simulation may vary, and their ranges.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::named::named;
 
 named! {
-    /// A limit or a time of the program. No promise depends on any.
+    /// A limit or a timeout of the program. No guarantee depends on its value.
     pub enum Knob {
         /// Bytes of a record that does not wait for others.
         EagerBytes,
@@ -36,9 +36,9 @@ named! {
         PartAttempts,
         /// Bytes of entries in one read.
         ReadBytes,
-        /// Appends to one member that are on their way.
+        /// Appends in flight to one member.
         AppendsInFlight,
-        /// Shortest time that an append is waited for, in microseconds.
+        /// Shortest timeout of an append, in microseconds.
         AppendPatience,
         /// Pause of a leader without contact to its quorum, in microseconds.
         LeasePause,
@@ -46,33 +46,33 @@ named! {
         BatchWrites,
         /// Bytes of one batch of the log.
         BatchBytes,
-        /// Items on their way to one shard.
+        /// Capacity of a shard's input queue.
         InboxItems,
-        /// Items taken in before the executor has its turn.
+        /// Inputs that are dequeued before the executor takes a step.
         TurnItems,
         /// Longest sleep of a shard, in microseconds.
         ShardSleep,
-        /// Questions of other members that wait.
+        /// Queued requests of other members.
         Questions,
         /// Poll interval for the health of the engine, in microseconds.
         RowsPeriod,
         /// Poll interval for whether a member has left, in microseconds.
         LeavePeriod,
-        /// Pause before a shard begins another life, in microseconds.
+        /// Pause before a shard begins another activation, in microseconds.
         LifePause,
         /// Poll interval for the members of a group, in microseconds.
         MembersPeriod,
         /// Entries that a learner may lack when it becomes a voter.
         LagMax,
-        /// How quickly the node that is to lead must answer, in microseconds.
+        /// Timeout for the answer of the node that is to lead, in microseconds.
         HeirPatience,
         /// Time that the preferred leader must have been up, in microseconds.
         PreferAfter,
-        /// How long what is in flight has to commit before leadership is handed over, in microseconds.
+        /// How long records in flight have to commit before leadership is transferred, in microseconds.
         Drain,
         /// Poll interval for the placement of shards, in microseconds.
         PlacementPeriod,
-        /// Interval between a node's signs of life, in microseconds.
+        /// Heartbeat interval of a node, in microseconds.
         SignPeriod,
         /// Silence after which a node counts as down, in microseconds.
         SilenceMax,
@@ -92,15 +92,15 @@ named! {
         OpeningPatience,
         /// Poll interval of followers for missed changes, in microseconds.
         FollowPeriod,
-        /// Pause before an unanswered question is retried, in microseconds.
+        /// Pause before an unanswered request is retried, in microseconds.
         FollowRetry,
         /// Streams that are read at once because something was missed.
         FollowReads,
         /// Items that wait for one reader.
         ReaderItems,
-        /// Frames that are kept because an earlier one is on its way.
+        /// Frames that are buffered because an earlier one has not arrived.
         EarlyFrames,
-        /// How long changes are gathered, in microseconds.
+        /// How long changes are batched, in microseconds.
         GatheredFor,
         /// Bytes of a frame.
         FrameBytes,
@@ -108,19 +108,19 @@ named! {
         FollowerSilence,
         /// How long a shard's change notifications are trusted to be complete, in microseconds.
         TrustedFor,
-        /// Bytes of kept answers.
+        /// Bytes of cached answers.
         CacheBytes,
         /// Rows that a split reads at once.
         SplitPageRows,
         /// How long a group keeps a shard that has left it, in microseconds.
         FormerKept,
-        /// Pause before the first restart of what failed, in microseconds.
+        /// Pause before the first restart after a failure, in microseconds.
         BackOff,
     }
 }
 
 impl Knob {
-    /// What a simulation may set it to.
+    /// The range of values that a simulation may set.
     pub fn range(self) -> RangeInclusive<u64> {
         match self {
             Self::EagerBytes => 1..=64_000,
@@ -158,9 +158,9 @@ impl Knob {
     }
 }
 
-/// What the value of a knob can be.
+/// A type that a knob can have.
 pub trait Value {
-    /// The value of a number: of microseconds, for a time.
+    /// Converts a number, which is in microseconds for a duration.
     fn of(number: u64) -> Self;
 }
 

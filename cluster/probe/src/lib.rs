@@ -1,16 +1,16 @@
-//! Points of the program that a simulation sees and moves. Without the feature `simulated` each of them
-//! compiles to nothing, and what is in the table is not even built.
+//! Probes: hooks through which a simulation observes the program and injects faults. Without the feature `simulated`
+//! each of them compiles to nothing, and the modules that support them are not built.
 //!
 //! In reading order:
 //!
 //! | module       | says                                                                     |
 //! |--------------|--------------------------------------------------------------------------|
-//! | `macros`     | the points: `mutant!`, `sometimes!`, `buggify!`, `knob!`, `bound!`       |
+//! | `macros`     | the probes: `mutant!`, `sometimes!`, `buggify!`, `knob!`, `bound!`       |
 //! | `mutant`     | deliberate defects, each of which simulations have to detect             |
 //! | `rare`       | rare states: many seeds have to reach each of them                       |
-//! | `point`      | places where the program may do what is allowed and seldom happens       |
-//! | `knob`       | limits and times that may be others, and how far                         |
-//! | `setting`    | what a simulation wants, and what it saw, in one thread                  |
+//! | `point`      | fault injection points for legal but rare behaviour                      |
+//! | `knob`       | limits and timeouts that a simulation may vary                           |
+//! | `setting`    | thread-local configuration and observations                              |
 //! | `script`     | `assert_kills`: a scripted test that has to detect a mutant              |
 //! | [`shipped`]  | whether this build may be shipped                                        |
 

@@ -1,6 +1,6 @@
-//! The points. Each exists twice: for a simulation, and as nothing.
+//! The probe macros. Each has two definitions: one for simulations, and a no-op.
 
-/// Whether a [`Mutant`](crate::Mutant) is at work. With `one in N`, in one of N cases only.
+/// Whether a [`Mutant`](crate::Mutant) is active. With `one in N`, in one of N cases only.
 #[cfg(feature = "simulated")]
 #[macro_export]
 macro_rules! mutant {
@@ -24,7 +24,7 @@ macro_rules! mutant {
     };
 }
 
-/// Counts that a [`Rare`](crate::Rare) state was reached, or that it was if something holds.
+/// Counts that a [`Rare`](crate::Rare) state was reached, optionally only if a condition holds.
 #[cfg(feature = "simulated")]
 #[macro_export]
 macro_rules! sometimes {
@@ -52,7 +52,7 @@ macro_rules! sometimes {
     };
 }
 
-/// Whether a [`Point`](crate::Point) does what is allowed and seldom happens, this time.
+/// Whether a fault injection [`Point`](crate::Point) fires this time.
 #[cfg(feature = "simulated")]
 #[macro_export]
 macro_rules! buggify {
@@ -70,7 +70,7 @@ macro_rules! buggify {
     };
 }
 
-/// The value of a [`Knob`](crate::Knob): what it is, unless a simulation says otherwise.
+/// The value of a [`Knob`](crate::Knob): the given default, unless a simulation overrides it.
 #[cfg(feature = "simulated")]
 #[macro_export]
 macro_rules! knob {

@@ -3,18 +3,18 @@
 use crate::named::named;
 
 named! {
-    /// A promise that is not kept. Those of replication first, then those of one node, of shards, of what
-    /// nodes follow, and of placement.
+    /// A deliberate defect. Those of replication come first, then those of one node, of shards, of subscriptions, and
+    /// of placement.
     pub enum Mutant {
-        /// An unanswered append counts as taken: half of the voters are a quorum.
+        /// An unanswered append counts as accepted: half of the voters are a quorum.
         SilenceCounted,
-        /// An append counts as durable before the disk says so.
+        /// An append counts as durable before its fsync has completed.
         SyncUnwaited,
         /// The mark of a snapshot is written before its rows.
         MarkBeforeRows,
-        /// Rows that a snapshot replaces stay where it has none.
+        /// Installing a snapshot keeps the old rows that it does not overwrite.
         FormerRowsStay,
-        /// What is said to be committed counts as applied when a copy begins.
+        /// Committed entries count as applied when a replica starts.
         CommittedTakenForApplied,
         /// The log is purged although the rows of its entries are not durable.
         PurgeAhead,
@@ -22,11 +22,11 @@ named! {
         FenceUnchecked,
         /// The checksums of the log are not verified.
         ChecksumUnchecked,
-        /// What is broken in the middle of the log is cut with all that follows it.
+        /// Corruption in the middle of the log truncates everything after it.
         DamageCut,
         /// A replica that has lost data keeps its member id.
         LifeKept,
-        /// A copy that has lost the end of its log votes at once, and is sent it again.
+        /// A replica that has lost the tail of its log votes at once, and is sent the tail again.
         LossForgiven,
         /// A log segment is deleted before the purge of its entries is durable.
         SegmentFreedEarly,
@@ -50,7 +50,7 @@ named! {
         ReassignedReplicaRefused,
         /// A replica of the meta group does not learn of a member id that it was given before a crash.
         MetaMemberIdUnlearned,
-        /// A node publishes old rosters while its replica of the meta group is rebuilt.
+        /// A node publishes old cluster metadata while its replica of the meta group is rebuilt.
         RosterRewinds,
         /// An outgoing voter is not restarted if a crash has left its log but no rows.
         LogWithoutRowsIgnored,
@@ -80,11 +80,11 @@ named! {
         RefusalEarly,
         /// Queries are answered from memory without confirming leadership.
         BarrierSkipped,
-        /// An answer waits for a record that was handed over before it was asked for, and for nothing else.
+        /// An answer waits only for a record that was proposed before its request arrived.
         OldRecordConfirms,
-        /// A record takes its time from the clock of the node, wherever that goes.
+        /// A record takes its time from the node's clock, even if that goes back.
         ClockBelieved,
-        /// A new leader of a shard does not know what its predecessor has replied.
+        /// A new leader of a shard does not load the replies of its predecessor.
         RepliesForgotten,
         /// Replies are forgotten after a second.
         RepliesShortlived,
@@ -102,7 +102,7 @@ named! {
         ResendForgotten,
         /// An envelope is sent again with every turn, until it is acknowledged.
         ResendHasty,
-        /// A full outbox lets nothing through, however long it stays so.
+        /// A full outbox lets no message through, however long it stays full.
         FullForEver,
         /// An idle activation goes on after its term has ended.
         ActivationOutlastsTerm,
@@ -116,7 +116,7 @@ named! {
         CacheSessionReused,
         /// Subscribers are not told that their node has lost contact with a shard.
         SilenceUnreported,
-        /// A node that no other one answers keeps its clients.
+        /// A node that is isolated from all others keeps its clients.
         IsolationUnnoticed,
         /// An author who has lost followers delivers posts directly again, past the fan-out.
         FanOutOvertaken,
@@ -124,7 +124,7 @@ named! {
         ScanBoundedByClock,
         /// The workload of objects counts an acknowledged part for whichever upload began last.
         PartCountedForOtherUpload,
-        /// A node believes its own clock, whatever the others say.
+        /// A node trusts its own clock, whatever the other nodes report.
         ClockTrusted,
         /// A message that is refused is dropped, and does not become a dead letter.
         LetterDropped,
@@ -142,30 +142,30 @@ named! {
         FileForgotten,
         /// A deleted chat message still counts as unread.
         DeletedStaysUnread,
-        /// Presence is not looked at again after its first wake-up.
+        /// Presence is not checked again after its first wake-up.
         PresenceStuck,
-        /// One of twenty commands that wait for a row is not woken when it has come.
+        /// One of twenty commands that wait for a row is not woken when the row arrives.
         WakeUpLost,
-        /// What a node has read of an entity is kept although the entity has changed.
+        /// A node keeps the cached answers of an entity although the entity has changed.
         ChangesMissed,
         /// A frame counts although one before it is missing.
         FrameSkipped,
-        /// A reader whose session is broken goes on at the end, and not where it was.
+        /// A reader whose session is broken resumes at the end, and not at its offset.
         ReaderSkips,
-        /// What is kept is trusted for a minute, whether or not its shard is heard of.
+        /// Cached answers are trusted for a minute, even if their shard is silent.
         TrustedLong,
-        /// Tokens of connections are looked at once a minute.
+        /// Tokens of connections are checked only once a minute.
         RevocationLate,
-        /// A client that returns to a channel gets what came since its node sent something, not since it left.
+        /// A client that resubscribes gets only the items since its node last sent one, not since it left.
         RecoverySkipped,
-        /// A client that returns to a channel gets what it has missed, and some of it again.
+        /// A client that resubscribes gets the items that it has missed, some of them twice.
         RecoveryDoubled,
         /// An unconfirmed leader reports the members of its group.
         MembersUnconfirmed,
-        /// A member that is newer than the roster leaves because the roster does not name it, and restarts
-        /// under the roster's member id.
+        /// A member that is newer than the cluster metadata leaves because that does not name it, and restarts under
+        /// the member id that the metadata has.
         RosterBelieved,
-        /// A copy stays where a shard has left.
+        /// A replica is not removed from a node that its shard has left.
         CopyLeftBehind,
         /// A drain takes a replica away only if another node can have it.
         DrainKeepsCopies,
@@ -305,7 +305,7 @@ named! {
         MovedSenderOvertakes,
         /// A replica answers a session although it may lack what the session has seen.
         SessionIgnored,
-        /// What a replica has shown does not count as seen by the session.
+        /// Data that a replica has returned does not count as seen by the session.
         SessionNotAdvanced,
         /// The age of a replica is that of the leader's last answer, whether or not it has applied that much.
         AgeUnderstated,

@@ -1,6 +1,6 @@
-//! Lists of names.
+//! Macro for enums whose variants have a name and a description.
 
-/// Makes an enum of names, a list of all of them, and what each says of itself.
+/// Declares an enum with a list of all variants, their names, and the first lines of their doc comments.
 macro_rules! named {
     ($(#[doc = $doc:literal])+ pub enum $type:ident {
         $(#[doc = $what:literal] $(#[doc = $more:literal])* $name:ident,)+
@@ -12,22 +12,22 @@ macro_rules! named {
         }
 
         impl $type {
-            /// All of them, in their order.
+            /// All variants, in the order of declaration.
             pub const ALL: &[Self] = &[$(Self::$name,)+];
 
-            /// Its name.
+            /// The name of the variant.
             pub fn name(self) -> &'static str {
                 match self {
                     $(Self::$name => stringify!($name),)+
                 }
             }
 
-            /// The one of a name.
+            /// Finds a variant by its name.
             pub fn of(name: &str) -> Option<Self> {
                 Self::ALL.iter().copied().find(|it| it.name() == name)
             }
 
-            /// What it is, in a line.
+            /// The first line of its doc comment.
             pub fn what(self) -> &'static str {
                 match self {
                     $(Self::$name => $what.trim_ascii(),)+

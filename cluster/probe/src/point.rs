@@ -1,4 +1,4 @@
-//! Places where the program may do what is allowed and seldom happens.
+//! Fault injection points: places where a simulation can trigger legal but rare behaviour.
 
 use crate::named::named;
 
@@ -8,19 +8,19 @@ named! {
     pub enum Point {
         /// A record is closed although it could take more.
         RecordEndsEarly,
-        /// A record waits although it could leave.
+        /// A record waits although it could be proposed.
         RecordWaits,
-        /// What only few records have gathered is removed at once.
+        /// Obsolete rows are removed at once, however few there are.
         RemovalsEager,
-        /// What could be removed stays for now.
+        /// The removal of obsolete rows is deferred.
         RemovalsLate,
         /// A row is not in memory.
         RowNotHere,
-        /// Every entity that can go is put out of memory.
+        /// Every evictable entity is evicted.
         MemoryShort,
-        /// Rows that have committed stay among those that have not.
+        /// Committed rows stay in the overlay.
         OverlayKept,
-        /// A request is refused because too much is waiting.
+        /// A request is refused as if the shard were overloaded.
         RequestRefused,
         /// An answer is lost on its way to the caller.
         AnswerLost,
@@ -32,9 +32,9 @@ named! {
         ResentSoon,
         /// Handled envelopes are not acknowledged.
         AckUnsent,
-        /// A shard is given up although its group is still led here.
+        /// An activation ends although this node still leads its group.
         LifeEnds,
-        /// Nothing more is taken in before the executor has its turn.
+        /// The executor takes a step before further inputs are dequeued.
         TurnEndsEarly,
         /// A barrier is asked for late.
         BarrierLate,
@@ -54,7 +54,7 @@ named! {
         VoteUnanswered,
         /// A part of a snapshot is sent twice.
         PartTwice,
-        /// What was received of a snapshot is dropped.
+        /// A partly received snapshot is dropped.
         SnapshotDropped,
         /// A snapshot is taken.
         SnapshotTaken,
@@ -72,25 +72,25 @@ named! {
         TailForgotten,
         /// Segments that are not needed stay.
         SegmentsKept,
-        /// A question of another member is dropped.
+        /// A request of another member is dropped.
         QuestionDropped,
         /// A request of another node is answered late.
         AnswerLate,
-        /// An inbox takes nothing.
+        /// A shard's input queue refuses an item.
         InboxRefuses,
         /// A node forgets the leader of a shard.
         LeaderForgotten,
-        /// A node is asked that does not lead.
+        /// A request is sent to a node that does not lead.
         WrongNodeAsked,
         /// Queries to one shard go to the local replica.
         SingleShardReadLocally,
         /// The members of a group are not reported.
         MembersUnsaid,
-        /// A look at the members of a group is left out.
+        /// A check of the members of a group is skipped.
         MembershipSkipped,
-        /// A look at the placement of shards is left out.
+        /// A check of the placement of shards is skipped.
         PlacementSkipped,
-        /// A node that is there counts as down for a moment.
+        /// A live node counts as down for a moment.
         FalseAlarm,
         /// An election is called without need.
         ElectionCalled,
@@ -104,17 +104,17 @@ named! {
         FrameTwice,
         /// A node that follows a shard is not answered.
         WatchUnanswered,
-        /// A kept answer is forgotten.
+        /// A cached answer is evicted.
         KeptForgotten,
-        /// A shard is not trusted to have said everything.
+        /// A shard's change notifications are not trusted to be complete.
         Distrusted,
-        /// The past of a channel is read late.
+        /// The history of a channel is read late.
         PastLate,
         /// A client is asked to subscribe to a channel again.
         FollowedAgain,
-        /// A connection is ended as if too much were waiting for it.
+        /// A connection is closed as if its send queue were full.
         SocketCut,
-        /// A handler runs beside its shard, and takes some time there.
+        /// A handler runs detached, and takes some time.
         HandlerSlow,
     }
 }

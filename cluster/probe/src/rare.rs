@@ -1,17 +1,17 @@
-//! Rare states: a check that never met them proves nothing about them.
+//! Rare states, whose coverage simulations count: a run that never reaches one proves nothing about it.
 
 use crate::named::named;
 
 named! {
     /// A state that many seeds together have to reach.
     pub enum Rare {
-        /// A leader has lost touch with its quorum, and kept what it was to propose.
+        /// A leader has lost contact with its quorum, and kept its pending proposals.
         QuorumLost,
         /// A leader stepped down because no other member answered it.
         Forsaken,
         /// A record was refused by the fence.
         FenceRefused,
-        /// A copy that began had to apply again what its log holds.
+        /// A replica that started had to apply entries of its log again.
         AppliedAgain,
         /// A snapshot was installed.
         SnapshotInstalled,
@@ -19,25 +19,25 @@ named! {
         SnapshotInterrupted,
         /// A member found that its log lacked what it had acknowledged.
         TailLost,
-        /// Entries that a former leader had left were cut.
+        /// Conflicting entries of a former leader were truncated.
         ConflictCut,
         /// A leader began in the middle of a change of members.
         JointInherited,
-        /// Members changed while entries were on their way.
+        /// Members changed while entries were in flight.
         MembersChangedUnderLoad,
         /// An election was called because a node had fallen silent.
         ElectionCalled,
-        /// Leadership was handed to the member that comes first.
+        /// Leadership was transferred to the preferred member.
         HandedOver,
-        /// A member led whose node was to begin another life of it.
+        /// A member led although its node had been assigned a newer member id.
         LeaderSuperseded,
         /// Most clocks contradicted the one of a node.
         ClockWrong,
-        /// A node that ends gave a shard to another member than the first: that one lacked something.
+        /// A stopping node transferred leadership to another member, because the preferred one lagged.
         OtherHeir,
-        /// A record that the disk had not finished was cut.
+        /// A torn write at the tail of the log was truncated.
         TornTailCut,
-        /// A rotten byte was found in the log.
+        /// A corrupt byte was found in the log.
         RottenByteFound,
         /// An old segment was removed.
         SegmentRemoved,
@@ -45,17 +45,17 @@ named! {
         EntryReadBack,
         /// A replica that had lost data rejoined under a new member id.
         LifeBegun,
-        /// A copy had rows only up to before where its log begins.
+        /// The rows of a replica ended before the start of its log.
         RowsLost,
-        /// A copy left where its shard had gone elsewhere.
+        /// A replica was removed after its shard had moved elsewhere.
         CopyGone,
-        /// A disk was hurt, or lost, after one had been and everything had mended.
+        /// A disk was damaged or lost after the cluster had recovered from an earlier one.
         HurtAgain,
         /// A node whose disk was lost came back empty.
         WipedNodeReturned,
-        /// No node was on.
+        /// All nodes were down.
         AllNodesOff,
-        /// A leader lost power while entries were on their way.
+        /// A leader lost power while entries were in flight.
         LeaderKilledUnderLoad,
         /// An fsync failed, and the node ended.
         SyncFailed,
@@ -67,13 +67,13 @@ named! {
         RowsFull,
         /// Two members of a group believed at the same time that they lead it.
         TwoLeaders,
-        /// Two copies had applied the same, and were compared row by row.
+        /// Two replicas had applied the same entries, and were compared row by row.
         CopiesCompared,
-        /// A leader stood still.
+        /// A leader was paused.
         LeaderPaused,
         /// A client was answered that the outcome of its command is unknown.
         UnknownReported,
-        /// A life of a shard ended while commands were under way.
+        /// An activation of a shard ended while commands were in flight.
         LifeEndedUnderLoad,
         /// A shard was lost while it was being taken over.
         LostWhileLoading,
@@ -87,25 +87,25 @@ named! {
         TwinTooLate,
         /// An envelope was sent again.
         EnvelopeResent,
-        /// An envelope came that had been handled.
+        /// An envelope arrived that had already been handled.
         EnvelopeRepeated,
-        /// Envelopes had gone where their receiver was not led, and were sent again.
+        /// Envelopes had gone to a former leader, and were resent.
         EnvelopeRedirected,
-        /// An envelope came before the one it follows, or when too many waited.
+        /// An envelope arrived out of order, or beyond the window.
         EnvelopeEarly,
         /// A message became a dead letter.
         LetterDied,
         /// A sender was notified that its message was refused.
         RefusalReturned,
-        /// A shard had too much to do and refused a command.
+        /// A shard's queue was full, and it refused a command.
         QueueFull,
         /// A shard had sent too much that was not acknowledged, and refused a command (back-pressure).
         OutboxFull,
         /// A message waited until the outbox was shorter.
         Postponed,
-        /// A message was let through although what its handler sent had no room.
+        /// A message was handled although the outbox was full.
         LetThrough,
-        /// An entity was put out of memory.
+        /// An entity was evicted from memory.
         PutOut,
         /// A handler was unwound, and ran again when its row had come.
         RanAgain,
@@ -115,11 +115,11 @@ named! {
         WokenUp,
         /// A command was refused because the disk was nearly full.
         StorageFullReported,
-        /// A reader went on where it was after something had been missed.
+        /// A reader resumed at its offset after missing items.
         ReaderResumed,
         /// A reader did not keep up and was left behind.
         ReaderLeftBehind,
-        /// A frame came before the one it follows.
+        /// A frame arrived out of order.
         FrameEarly,
         /// A session of a follower was broken.
         SessionLost,
@@ -129,7 +129,7 @@ named! {
         MoveLost,
         /// A change of members went on without one that was not ready.
         MembersChangedInPart,
-        /// A client was sent away by a node that no other one answered.
+        /// An isolated node sent a client away.
         AloneReported,
         /// An answer came from the cache.
         CachedAnswerServed,
@@ -143,11 +143,11 @@ named! {
         SocketGapReported,
         /// A connection was ended because its client did not read.
         SlowSocketCut,
-        /// A connection was ended because its node did not hear of what it follows.
+        /// A connection was closed because its node had lost contact with a subscribed shard.
         SilentSocketEnded,
-        /// A connection was ended because its token proves nothing any more.
+        /// A connection was closed because its token is no longer valid.
         RevokedSocketEnded,
-        /// A request was sent on to the present leader.
+        /// A request was redirected to the current leader.
         Redirected,
         /// A request waited for a shard that was being opened.
         OpeningAwaited,
@@ -157,7 +157,7 @@ named! {
         FellWhileAsked,
         /// An inbox was full.
         InboxFull,
-        /// A request was not settled in time.
+        /// A request timed out.
         TimeUp,
         /// A shard was assigned to other nodes.
         ShardMoved,

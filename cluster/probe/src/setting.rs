@@ -18,22 +18,22 @@ pub struct Setting {
     pub mutant: Option<Mutant>,
     /// Enabled points, each with N: it fires in one of N cases.
     pub points: BTreeMap<Point, u32>,
-    /// Knobs that are not as usual.
+    /// Overridden knobs.
     pub knobs: BTreeMap<Knob, u64>,
 }
 
-/// What was seen of the program.
+/// The observations of the probes during a simulation.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Seen {
     /// Hit count of each rare state that was reached.
     pub rare: BTreeMap<Rare, u64>,
     /// Hit count of each point that fired.
     pub fired: BTreeMap<Point, u64>,
-    /// The first thing that was fuller than it may be.
+    /// The first resource that exceeded its bound.
     pub overfull: Option<String>,
 }
 
-/// A setting in force. Dropped, nothing is set any more.
+/// Guard that keeps a probe configuration active until it is dropped.
 #[derive(Debug)]
 pub struct InForce(());
 
@@ -65,7 +65,7 @@ struct Here {
     /// The mutant of a scripted test, which settings do not reset.
     injected: Cell<Option<Mutant>>,
     seed: Cell<u64>,
-    /// Draws of the mutant.
+    /// The number of random draws of the mutant.
     draws: Cell<u64>,
     /// Whether points fire now.
     stirred: Cell<bool>,
@@ -79,7 +79,7 @@ struct Here {
 }
 
 impl Setting {
-    /// Sets it in this thread, with nothing seen. Points do not fire before [`stir`].
+    /// Activates the configuration in this thread, and clears the observations. Points do not fire before [`stir`].
     #[must_use]
     pub fn enforce(&self) -> InForce {
         HERE.with(|here| {
@@ -112,12 +112,12 @@ impl Drop for InForce {
     }
 }
 
-/// Whether points fire from now on.
+/// Enables or disables the fault injection points.
 pub fn stir(stirred: bool) {
     HERE.with(|here| here.stirred.set(stirred));
 }
 
-/// What was seen since the setting came into force.
+/// The observations since the configuration was activated.
 pub fn seen() -> Seen {
     HERE.with(|here| {
         let rare = Rare::ALL.iter().copied().zip(here.rare.iter().map(Cell::get));
@@ -135,12 +135,12 @@ pub(crate) fn inject(mutant: Option<Mutant>) {
     HERE.with(|here| here.injected.set(mutant));
 }
 
-/// Whether a mutant is at work.
+/// Whether a mutant is active.
 pub fn is_broken(mutant: Mutant) -> bool {
     HERE.with(|here| here.mutant.get() == Some(mutant) || here.injected.get() == Some(mutant))
 }
 
-/// Whether a mutant is at work, in one of `of` cases.
+/// Whether a mutant is active, in one of `of` cases.
 pub fn is_broken_now(mutant: Mutant, of: u64) -> bool {
     is_broken(mutant)
         && HERE.with(|here| {
@@ -149,7 +149,7 @@ pub fn is_broken_now(mutant: Mutant, of: u64) -> bool {
         })
 }
 
-/// A rare state was reached.
+/// Counts a hit of a rare state.
 pub fn reached(rare: Rare) {
     HERE.with(|here| {
         let count = &here.rare[rare as usize];
@@ -157,7 +157,7 @@ pub fn reached(rare: Rare) {
     });
 }
 
-/// Whether a point fires this time. Each has a stream of its own: what one draws shifts no other.
+/// Whether a point fires this time. Each point has its own random stream, so its draws do not affect the others.
 pub fn fires(point: Point) -> bool {
     HERE.with(|here| {
         let at = point as usize;

@@ -1,4 +1,4 @@
 //! Check that a build is free of simulation code and may be shipped.
 
-/// Whether a simulation can move anything in this build. A binary that ships refuses to be compiled then.
+/// Whether this build has the probes of simulations. A binary that ships then fails to compile.
 pub const IS_SIMULATED: bool = cfg!(feature = "simulated");

@@ -1,4 +1,4 @@
-//! The open record, and those in flight.
+//! The open record, and the records in flight.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,16 +13,16 @@ use crate::storage;
 use crate::stream::{Mark, Publication};
 use crate::trace::Trace;
 
-/// What the commands since the last record did.
+/// The open record: the accumulated effects of the commands since the last proposal.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     /// Rows in the order of writing.
     pub(super) writes: Vec<Write>,
-    /// Time of the first reply to a command of ours, and the row that keeps them.
+    /// Time of the first reply to an internal command, and the row that stores all such replies.
     replies: Option<(Time, Vec<u8>)>,
     /// Messages by receiving shard, in the order of sending.
     pub(super) parcels: BTreeMap<ShardId, Vec<Parcel>>,
-    /// Contexts of the sampled ones, by receiving shard and index.
+    /// Trace contexts of the sampled messages, by receiving shard and index.
     pub(super) traces: BTreeMap<ShardId, Vec<(u32, Trace)>>,
     /// Stream items that followers get once the record has committed.
     pub(super) publications: Vec<Publication>,
@@ -30,7 +30,7 @@ pub(super) struct Batch {
     pub(super) changed: Vec<Mark>,
     /// How many commands had an effect.
     pub(super) commands: usize,
-    /// What it takes in a record, in bytes, roughly.
+    /// Approximate size of the record, in bytes.
     pub(super) bytes: usize,
 }
 
@@ -39,7 +39,7 @@ impl Batch {
         self.commands == 0
     }
 
-    /// Adds a row, and yields where it is.
+    /// Adds a write, and returns its index.
     pub(super) fn write(&mut self, key: Bytes, value: Option<Bytes>) -> usize {
         let write = Write { key, value };
         self.bytes += write.bytes();
@@ -55,7 +55,7 @@ impl Batch {
         self.bytes += write.bytes();
     }
 
-    /// Keeps a reply. Returns the time that its row is named after.
+    /// Stores a reply. Returns the time that is the key of its row.
     pub(super) fn reply(&mut self, reply: &Reply) -> Time {
         let (first, row) = self.replies.get_or_insert_with(|| (reply.at, Vec::new()));
         let before = row.len();
@@ -105,15 +105,15 @@ pub(super) struct Flight {
     records: VecDeque<InFlight>,
 }
 
-/// What waits for a record to commit.
+/// The actions that wait for the commit of one record.
 #[derive(Debug)]
 pub(super) struct InFlight {
     pub(super) sequence: u64,
     pub(super) publications: Vec<Publication>,
     pub(super) changed: Vec<Mark>,
-    /// Envelopes that may leave: receiver, number.
+    /// Envelopes that may then be sent: receiver, number.
     pub(super) sent: Vec<(ShardId, u64)>,
-    /// Links handled further: sender, number of the last whole envelope.
+    /// Inbound links that the record advances: sender, number of the last fully handled envelope.
     pub(super) handled: Vec<(ShardId, u64)>,
 }
 
@@ -129,8 +129,7 @@ impl Flight {
         self.records.push_back(record);
     }
 
-    /// Takes out what has committed. Records commit in sequence, so one completion speaks for all
-    /// before it.
+    /// Removes and returns the committed records. Records commit in order, so one completion covers all earlier ones.
     pub(super) fn committed(&mut self, sequence: u64) -> impl Iterator<Item = InFlight> {
         self.committed = self.committed.max(sequence);
         let count = self.records.partition_point(|record| record.sequence <= sequence);

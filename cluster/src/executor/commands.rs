@@ -1,4 +1,4 @@
-//! One request, from name to answer.
+//! Handling of one request, from its id to its answer.
 
 use entity::limits::{BODY_BYTES_MAX, ENTITY_KEY_BYTES_MAX};
 use entity::registry::{Family, Outcome, Ran};
@@ -23,7 +23,7 @@ use crate::request::{Answer, CHECKPOINT_BYTES_MAX, Failure, Request, RequestId, 
 use crate::slots::{ShardId, Slot};
 
 impl Executor {
-    /// Whether a request may come in.
+    /// Admission control: checks the shard's phase and load, and the request's size and tag.
     pub(super) fn admit(&self, request: &Request) -> Result<(), Failure> {
         if !matches!(self.phase, Phase::Serving) || !self.has_shard_of(&request.to) {
             return Err(Failure::Moved);
@@ -57,7 +57,7 @@ impl Executor {
         let is_keyed = matches!(request.verb, Verb::Command(RequestId::Outside { .. }));
         match self.admission {
             Admission::None if is_command => Err(Failure::Overloaded),
-            // A repeat needs no space, so a command under a key is refused only after its look-up.
+            // A repeat needs no space, so a command with an idempotency key is refused only after its lookup.
             Admission::Freeing if !known.frees_space && !is_keyed => {
                 probe::sometimes!(StorageFullReported);
                 Err(Failure::StorageFull)
@@ -80,7 +80,7 @@ impl Executor {
         self.setup.directory.shard_for(address) == Some(self.setup.shard)
     }
 
-    /// Handles a command: once, however often it comes.
+    /// Handles a command exactly once: a repeat gets the stored reply.
     pub(super) fn command(
         &mut self,
         ledger: &mut dyn Ledger,
@@ -98,7 +98,7 @@ impl Executor {
             Ok(LookedUp::Known(
                 answer @ (Answer::Outcome(_) | Answer::Failure(Failure::Repeated(_))),
             )) => {
-                // Its first copy may still be in flight.
+                // The record of the first attempt may still be in flight.
                 return self.settle_effect(ticket, answer);
             }
             Ok(LookedUp::Known(answer)) => return self.settle(ticket, answer),
@@ -116,7 +116,7 @@ impl Executor {
         self.settle_effect(ticket, Answer::Outcome(outcome))
     }
 
-    /// Lets a command have its effect.
+    /// Executes a new command, and adds its effects to the open record.
     fn effect(
         &mut self,
         ledger: &dyn Ledger,
@@ -202,7 +202,8 @@ impl Executor {
                 let is_ephemeral = !is_for_shard(&request.to)
                     && self.durability(&request.to) == Durability::Ephemeral;
                 let mut reply = Reply { sender, number, at: time, outcome: outcome.clone() };
-                // The one forgets as well; the rows for replies of the other are those of its parent.
+                // Such replies are not stored: an ephemeral entity loses its state too, and the child of a split gets
+                // its reply rows from the parent.
                 if is_ephemeral || self.is_being_filled() {
                     let storage = if self.is_volatile(&request.to) {
                         Storage::Volatile
@@ -232,7 +233,7 @@ impl Executor {
         self.batch.commands += 1;
     }
 
-    /// Answers a question.
+    /// Answers a query.
     pub(super) fn ask(
         &mut self,
         ledger: &mut dyn Ledger,
@@ -300,14 +301,15 @@ impl Executor {
         self.family(address.kind).durability(&address.key)
     }
 
-    /// The time of the next command: later than the last one, than `after`, and not before the clock.
+    /// Advances the hybrid logical clock: later than the last command and than `after`, and not before the node's
+    /// clock.
     pub(super) fn next_time(&mut self, after: Time) -> Time {
         let least = if probe::mutant!(ClockBelieved) { self.sealed } else { self.time.max(after) };
         self.time = self.now.max(Time(least.0 + 1));
         self.time
     }
 
-    /// Releases an answer without an effect, once all state that it saw is durable.
+    /// Releases an answer that reports no effect, once all state that it read is durable.
     pub(super) fn settle(&mut self, ticket: u64, answer: Answer) -> Attempt {
         let waiting = Waiting { ticket, answer, effect: false };
         self.hold(waiting);
@@ -326,8 +328,9 @@ impl Executor {
         Attempt::Done
     }
 
-    /// Holds something back until all that it saw is durable. A record that is in flight already may have been accepted
-    /// by others before this was asked for, and another activation may have begun since: it takes a barrier as well.
+    /// Delays an answer until all state that it read is durable. A record already in flight does not prove leadership:
+    /// it may have been replicated before the request arrived, and another activation may have begun since. Such an
+    /// answer needs a barrier as well.
     pub(super) fn hold(&mut self, waiting: Waiting) {
         let is_open = !self.batch.is_empty();
         let last = self.flight.proposed + u64::from(is_open);
@@ -342,11 +345,11 @@ impl Executor {
     }
 }
 
-/// Result of a look-up.
+/// Result of checking whether a command is a repeat.
 pub(super) enum LookedUp {
-    /// The command is new. What is known about the key it uses, if it uses one.
+    /// The command is new. Holds the bookkeeping of its idempotency key, if it has one.
     New(Option<Use>),
-    /// This is its answer.
+    /// The command is not executed, and gets this answer.
     Known(Answer),
 }
 

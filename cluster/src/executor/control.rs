@@ -1,6 +1,6 @@
 //! Control messages between shards. They travel on links like those of entities: durable, once, in order.
 //!
-//! Messages from one entity to another keep their order although a split changes their way:
+//! Messages from one entity to another keep their order although a split changes their route:
 //!
 //! | who has moved | earlier messages | later ones wait behind |
 //! |---|---|---|
@@ -19,11 +19,11 @@ use crate::slots::ShardId;
 /// A message from a shard to a shard.
 #[data]
 pub(crate) enum Control {
-    /// To a new shard: a copy begins, so the rows of an earlier attempt have to go.
+    /// To a new shard: a copy begins, so it must remove the rows of an earlier attempt.
     Clear,
-    /// To a new shard: rows, and keys without one.
+    /// To a new shard: copied rows. `None` removes a row.
     Rows(Vec<(Vec<u8>, Option<Vec<u8>>)>),
-    /// To a new shard: the slots are its own from here on.
+    /// To a new shard: it owns the slots from here on.
     Adopt {
         /// The splits that the parent routes by.
         parents: Vec<ShardId>,
@@ -36,11 +36,11 @@ pub(crate) enum Control {
     Hold,
     /// To a parent: the sender sends it nothing more for this child.
     Switch { child: ShardId },
-    /// To a child: all that this shard had sent the old way has been forwarded.
+    /// To a child: all messages that `sender` had sent through the parent have been forwarded.
     Release { sender: ShardId },
 }
 
-/// What a link waits for.
+/// The event that a blocked link waits for.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Awaited {
     /// The end of [`Control::Clear`].
@@ -65,7 +65,7 @@ impl Executor {
         self.batch.commands += 1;
     }
 
-    /// Handles a control message, or says what its link waits for.
+    /// Handles a control message, or returns the event that its link must wait for.
     pub(super) fn control(&mut self, from: ShardId, control: Control) -> Result<(), Awaited> {
         match control {
             Control::Clear => return self.clear().then_some(()).ok_or(Awaited::Clearing),
@@ -93,7 +93,7 @@ impl Executor {
                 released.remove(at.ok_or(Awaited::Release(from))?);
                 self.store_routing();
             }
-            // A restore may have cut the sender behind the handover, and this shard before it.
+            // A restore may have cut the sender after the handover, and this shard before it.
             Control::Switch { child } if child.0 >= self.setup.directory.count() => {
                 return Err(Awaited::Handover);
             }
@@ -109,7 +109,7 @@ impl Executor {
         Ok(())
     }
 
-    /// Puts the links back in line that wait for something.
+    /// Requeues the links that wait for this event.
     pub(super) fn resume_links(&mut self, awaited: Awaited) {
         for (link, _) in self.splits.waiting.extract_if(.., |_, it| *it == awaited) {
             self.queue.push(Work::Link(link));

@@ -26,7 +26,7 @@ use crate::stream::{Mark, Publication, StreamId};
 use crate::trace::Trace;
 
 impl Executor {
-    /// Accepts what a handler did.
+    /// Applies the effects of a handler to the open record and to the entity in memory.
     pub(super) fn accept(
         &mut self,
         run: &Run<'_>,
@@ -42,7 +42,7 @@ impl Executor {
             let mark = Mark::of(address);
             match durability {
                 Durability::Durable => self.batch.changed.push(mark),
-                // It waits for no record.
+                // An ephemeral change is not committed, so it is reported at once.
                 Durability::Ephemeral => self.outputs.push_back(Output::Changed(mark)),
             }
         }
@@ -105,7 +105,7 @@ impl Executor {
         if durability == Durability::Ephemeral {
             return;
         }
-        // Of several heads of one entity in one record only the last one counts.
+        // An entity's head is written once per record: a later change replaces the earlier write.
         if resident.written_by == sequence {
             self.batch.rewrite(resident.written_at as usize, changed.head);
             return;
@@ -143,7 +143,7 @@ impl Executor {
         }
     }
 
-    /// Closes the open record and hands it over, if there is one and it need not wait.
+    /// Closes the open record and proposes it to the ledger, unless it is empty or should wait for more commands.
     pub(super) fn seal(&mut self, ledger: &mut dyn Ledger) {
         let gathered = self.outbox.removals() + self.replies.removals();
         let has_gathered = gathered > self.setup.knobs.removals_gathered_max
@@ -188,7 +188,7 @@ impl Executor {
         ledger.commit(Record { fence, time, writes });
     }
 
-    /// Whether the open record need not wait for those in flight.
+    /// Whether the open record may be proposed now, given the records in flight.
     pub(super) fn may_leave(&self) -> bool {
         let (in_flight, knobs) = (self.flight.count(), &self.setup.knobs);
         in_flight == 0
@@ -220,8 +220,8 @@ impl Executor {
             let stored = self.outbox.push(to, number, envelope.seal());
             writes.extend(stored.into_iter().skip(usize::from(probe::mutant!(EnvelopesUnstored))));
             sent.push((to, number));
-            // What a shard sends to itself may be handled by its next record: that one commits only
-            // if this one does.
+            // The next record may already handle a shard's envelope to itself: that record commits only if this one
+            // does.
             if to == own {
                 self.deliver_to_self(envelope);
             }
@@ -229,7 +229,7 @@ impl Executor {
         sent
     }
 
-    /// A record has committed, and with it all before it.
+    /// Handles the commit of a record, which implies that of all earlier ones.
     pub(super) fn committed(&mut self, sequence: u64) {
         let records: Vec<_> = self.flight.committed(sequence).collect();
         for record in records {
@@ -255,10 +255,10 @@ impl Executor {
         }
     }
 
-    /// The activation is over. `lost` is the first record known to have no effect; of others in
-    /// flight nothing is known.
+    /// Ends the activation, and fails all pending requests. `lost` is the first record known not to have committed; the
+    /// outcome of earlier records in flight is unknown.
     pub(super) fn end(&mut self, lost: Option<u64>) {
-        // What was not handed over has no effect either.
+        // A record that was never proposed has no effect either.
         let lost = lost.unwrap_or(self.flight.proposed + 1);
         let is_loading = matches!(self.phase, Phase::Loading | Phase::Confirming { .. });
         probe::sometimes!(LostWhileLoading, is_loading);

@@ -9,36 +9,35 @@ use entity::registry::Live;
 
 use super::ephemeral::EphemeralRows;
 
-/// Entities in memory.
+/// The entities in memory, with clock eviction.
 ///
-/// They are found by a hash that outsiders cannot foresee, so that clients cannot choose names that
-/// collide. The order of hashes depends on the seed alone.
+/// The hash is seeded, so that clients cannot choose keys that collide. The order of hashes depends on the seed alone.
 pub(super) struct Entities {
     seed: u64,
     residents: BTreeMap<u64, Vec<Resident>>,
     count: usize,
-    /// Position where the search for an entity to evict resumes.
+    /// The clock hand: the hash at which the eviction scan resumes.
     hand: u64,
 }
 
-/// The hash of an entity's kind and name.
+/// The hash of an entity's kind and key.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Place(u64);
 
-/// One entity in memory. There is one version of it: the newest, committed or not.
+/// One entity in memory. Only its newest version is kept, committed or not.
 pub(super) struct Resident {
     pub(super) live: Box<dyn Live>,
-    /// Empty if it is durable.
+    /// The rows of an ephemeral entity. Empty for a durable one.
     pub(super) rows: EphemeralRows,
     /// How many of its next runs are detached from the shard.
     pub(super) detached_runs_left: u16,
     key: Box<[u8]>,
     kind: u16,
-    /// Whether it was used since the search for one to put out passed by.
+    /// Reference bit: whether it was used since the eviction scan last passed it.
     used: bool,
-    /// Where in the last record that wrote its head.
+    /// Index of the write of its head within the record `written_by`.
     pub(super) written_at: u32,
-    /// The last record that wrote its head.
+    /// Sequence number of the last record that wrote its head.
     pub(super) written_by: u64,
 }
 
@@ -47,9 +46,9 @@ impl Entities {
         Self { seed, residents: BTreeMap::new(), count: 0, hand: 0 }
     }
 
-    /// Where an entity is, or would be.
+    /// Hashes the address of an entity.
     pub(super) fn place(&self, address: &Address) -> Place {
-        // Stable within one build, which is all that memory needs.
+        // The hash is stable within one build, which is enough for a table in memory.
         let mut hasher = DefaultHasher::new();
         (self.seed, address.kind).hash(&mut hasher);
         hasher.write(&address.key);
@@ -103,16 +102,15 @@ impl Entities {
         self.count += 1;
     }
 
-    /// How many there are.
     pub(super) fn count(&self) -> usize {
         self.count
     }
 
-    /// Puts entities out of memory until at most `max` are left, or no more can go: those whose head
-    /// is not committed stay, and so do those that `stays` names. What was not used lately goes
-    /// first. An ephemeral entity is forgotten; its callers refill it.
+    /// Evicts entities until at most `max` are left or none is evictable, those not recently used first. Entities with
+    /// an uncommitted head stay, and so do those that `stays` selects. An evicted ephemeral entity loses its state; its
+    /// callers refill it.
     pub(super) fn evict(&mut self, max: usize, committed: u64, stays: impl Fn(&Address) -> bool) {
-        // Twice around: once to see that an entity is not used, once to take it.
+        // Two passes: the first clears the reference bit, the second evicts.
         let mut looks = 2 * self.residents.len();
         while self.count > max && looks > 0 {
             looks -= 1;
@@ -131,7 +129,7 @@ impl Entities {
         }
     }
 
-    /// The hash behind the hand, or the first one of all.
+    /// Advances the clock hand to the next hash, wrapping around.
     fn next_in_turn(&mut self) -> Option<u64> {
         let behind = (Bound::Excluded(self.hand), Bound::Unbounded);
         let mut turn = self.residents.range(behind).chain(self.residents.range(..));

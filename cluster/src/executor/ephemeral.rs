@@ -9,7 +9,7 @@ use bytes::Bytes;
 use entity::transaction::{Order, Range, Read, State};
 use hashbrown::HashTable;
 
-/// Number of hash tables. A table grows at once, on the shard's thread, so each has only a share of the rows.
+/// Number of hash tables. A table is resized in one go on the shard's thread, so each holds only a share of the rows.
 const TABLES: usize = 32;
 
 /// All rows of an entity. No result depends on the order of hashes.

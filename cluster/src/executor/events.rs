@@ -1,7 +1,7 @@
 //! Event log of the shard: appends published events, and removes old ones.
 //!
-//! Events are accounted for in segments, whose rows are in memory. A segment that is too old, or beyond the size that is
-//! kept, is removed a few events with each record. A segment without bytes is a gap: offsets that a restore has skipped.
+//! Retention works on segments, whose metadata is in memory. A segment that exceeds the age or size limit is removed
+//! incrementally, a few events with each record. A segment of zero bytes is a gap: offsets that a restore has skipped.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -23,10 +23,10 @@ use crate::stream::Publication;
 /// Most events of one segment.
 const SEGMENT_EVENTS: u64 = 1_024;
 
-/// Events removed with a record, besides twice as many as it appends: removing gains on appending.
+/// Events that a record removes in addition to twice as many as it appends, so that removal outpaces appending.
 const REMOVED_AT_ONCE: u64 = 64;
 
-/// Only a log with a gap gets to this offset. As a time it is in 2005.
+/// Only a log with a gap reaches this offset. Read as a time, it is in 2005.
 const RESTORED_MIN: Offset = Offset(1 << 50);
 
 /// Consecutive events of the log.
@@ -35,14 +35,15 @@ const RESTORED_MIN: Offset = Offset(1 << 50);
 pub(super) struct Segment {
     /// Its last event.
     pub(super) last: Offset,
-    /// What its events take, in bytes.
+    /// Size of its events, in bytes.
     pub(super) bytes: u64,
     /// Time of its last event.
     pub(super) at: Time,
 }
 
-/// The gap that a restore leaves in the log of a shard. Consumers may have offsets of events that were undone, also from
-/// another restore of the same backup. No shard publishes an event each microsecond, so the time is above all of them.
+/// The gap that a restore leaves in the log of a shard. Consumers may hold offsets of events that were undone, also by
+/// another restore of the same backup. No shard publishes an event each microsecond, so the current time exceeds all
+/// such offsets.
 #[derive(Debug, Default)]
 pub struct EventGap {
     after: Offset,
@@ -58,7 +59,7 @@ impl EventGap {
         }
     }
 
-    /// The row with which offsets go on above a time.
+    /// The write that makes offsets continue above `now`.
     pub fn until(&self, now: Time) -> Write {
         let first = Offset(self.after.0 + 1);
         let gap = Segment { last: first.max(Offset(now.0)), bytes: 0, at: now };
@@ -72,22 +73,22 @@ impl Segment {
     }
 }
 
-/// What is in memory of the event log.
+/// The in-memory state of the event log.
 #[derive(Debug, Default)]
 pub(super) struct EventLog {
     /// Oldest first, each with its first event.
     segments: VecDeque<(Offset, Segment)>,
-    /// What all of them take, in bytes.
+    /// Total size of the segments, in bytes.
     bytes: u64,
     /// The last event that was ever published.
     last: Offset,
     /// How many events the open record appends.
     appended: u64,
-    /// How far each consumer has come.
+    /// The position of each consumer.
     positions: BTreeMap<String, Offset>,
 }
 
-/// Retention of events: how long, and how many bytes of them.
+/// Retention limits of events: age and bytes.
 #[derive(Clone, Copy, Debug)]
 struct Retention {
     ttl: Duration,
@@ -95,7 +96,7 @@ struct Retention {
 }
 
 impl EventLog {
-    /// Takes in a segment that was stored, in order.
+    /// Loads a stored segment. Segments must be loaded in order.
     pub(super) fn load(&mut self, first: Offset, segment: Segment) {
         if !segment.is_gap() {
             self.last = segment.last;
@@ -104,7 +105,7 @@ impl EventLog {
         self.segments.push_back((first, segment));
     }
 
-    /// Takes in a stored position.
+    /// Loads a stored position.
     pub(super) fn load_position(&mut self, consumer: String, position: Offset) {
         self.positions.insert(consumer, position);
     }
@@ -132,7 +133,7 @@ impl EventLog {
         self.filled().map(|(first, it)| it.last.0.saturating_sub(position.0.max(first.0 - 1))).sum()
     }
 
-    /// The oldest event that is kept; behind the last one when none is.
+    /// The oldest retained event, or the offset after the last one if none is retained.
     fn first(&self) -> Offset {
         self.segments.front().map_or(Offset(self.last.0 + 1), |(first, _)| *first)
     }
@@ -155,8 +156,8 @@ impl EventLog {
         self.last
     }
 
-    /// Whether the oldest segment is to go. The newest one stays: it says how many events there were. A gap stays as long
-    /// as the events behind it, since a consumer whose position is in it has missed none.
+    /// Whether the oldest segment is due for removal. The newest one stays, because it records the last offset. A gap
+    /// stays as long as the events after it, since a consumer whose position is in it has missed none.
     fn is_oldest_due(&self, now: Time, kept: Retention) -> bool {
         let Some((_, oldest)) = self.filled().next().filter(|(_, it)| it.last < self.last) else {
             return false;
@@ -164,7 +165,7 @@ impl EventLog {
         self.bytes > kept.bytes_max || now.since(oldest.at) > kept.ttl
     }
 
-    /// What a record writes of the log besides the events: the segment that has grown, and removals.
+    /// The log's bookkeeping writes for a record: the segment that has grown, and removals.
     fn take_writes(&mut self, now: Time, kept: Retention, release: Release) -> Vec<Write> {
         let appended = std::mem::take(&mut self.appended);
         let mut writes = Vec::new();
@@ -197,7 +198,7 @@ impl EventLog {
                 self.segments.pop_front();
                 continue;
             }
-            // What is left is a segment of its own: another activation goes on from there.
+            // The remainder is stored as a new segment, from which another activation can continue.
             let first = Offset(to.0 + 1);
             let (key, value) = (storage::event_segment(first), Some(encode(&oldest, release)));
             writes.push(Write { key, value });
@@ -206,7 +207,7 @@ impl EventLog {
         writes
     }
 
-    /// The consumers, for people.
+    /// The consumers, as operators see them.
     pub(super) fn consumers(&self) -> ConsumerList {
         let (first, last) = (self.first(), self.last);
         let view = |(name, position): (&String, &Offset)| ConsumerView {
@@ -247,7 +248,7 @@ impl Executor {
         }
     }
 
-    /// What the open record writes of the log besides the events.
+    /// The log's bookkeeping writes for the open record.
     pub(super) fn take_event_writes(&mut self, now: Time) -> Vec<Write> {
         let kept = self.retention();
         self.events.take_writes(now, kept, self.setup.release)
@@ -261,7 +262,7 @@ impl Executor {
         }
     }
 
-    /// Stores how far a consumer has come.
+    /// Stores the position of a consumer.
     pub(super) fn store_position(&mut self, store: StorePosition) -> Result<(), PositionError> {
         let StorePosition { consumer, position } = store;
         let positions = &self.events.positions;
@@ -282,8 +283,8 @@ impl Executor {
         Ok(())
     }
 
-    /// The rows that give the child of a split the same consumers, so that the lag of one that does not read it shows.
-    /// After a restore it also gets a gap: the old cluster may have had a shard of its number.
+    /// The rows that give the child of a split the same consumers, so that a consumer that ignores the child shows lag.
+    /// After a restore the child also gets a gap: the old cluster may have had a shard of its number.
     pub(super) fn inherited_consumers(&self) -> Vec<Write> {
         let value = Some(encode(&Offset(0), self.setup.release));
         let row = |it: &String| Write { key: storage::event_position(it), value: value.clone() };
@@ -314,7 +315,7 @@ mod tests {
         log
     }
 
-    /// Writes records until nothing more goes; how many rows were removed in all.
+    /// Writes records until nothing more is removed, and returns the number of removed rows.
     fn removed(log: &mut EventLog, now: Time, kept: Retention) -> usize {
         let mut removed = 0;
         for _ in 0..10_000 {

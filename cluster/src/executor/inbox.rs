@@ -6,11 +6,11 @@ use super::stored::LinkIn;
 use crate::envelope::{Envelope, Parcel};
 use crate::slots::ShardId;
 
-/// How far each link has been handled, and what has arrived and is next.
+/// The position of each inbound link, and the envelopes that wait to be handled.
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
     links: BTreeMap<ShardId, Link>,
-    /// Links that the open record handles further.
+    /// Links whose position the open record advances.
     advanced: BTreeSet<ShardId>,
 }
 
@@ -20,29 +20,29 @@ struct Link {
     /// Number of the last envelope whose handling has committed.
     committed: u64,
     pending: VecDeque<Envelope>,
-    /// Envelopes within the window that have overtaken another one, by number.
+    /// Envelopes within the window that arrived out of order, by number.
     early: BTreeMap<u64, Envelope>,
-    /// Whether the link stands in line to be handled.
+    /// Whether the link is in the work queue.
     queued: bool,
-    /// Whether something has arrived since the last acknowledgement that was repeated.
+    /// Whether an envelope has arrived since the acknowledgement was last repeated.
     is_heard: bool,
 }
 
-/// What became of an envelope that arrived.
+/// The result of receiving an envelope.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Arrival {
-    /// It is kept, and the link has to be put in line.
+    /// It is buffered, and the caller must enqueue the link.
     Queue,
-    /// It is kept.
+    /// It is buffered, and the link is already enqueued.
     Kept,
     /// It was handled before: the sender has missed an acknowledgement.
     Repeated,
-    /// It cannot be handled yet: one before it is missing, it waits already, or it is beyond the window.
+    /// It cannot be handled yet: an earlier one is missing, it is already buffered, or it is beyond the window.
     Early,
 }
 
 impl Inbox {
-    /// Where a link stood when the shard was taken over.
+    /// Loads the stored position of a link at takeover.
     pub(super) fn load(&mut self, from: ShardId, position: LinkIn) {
         let link = self.links.entry(from).or_default();
         (link.position, link.committed) = (position, position.handled);
@@ -59,15 +59,15 @@ impl Inbox {
         self.links.get(&from).map_or(0, |link| link.committed)
     }
 
-    /// The sender's leader has moved: returns the acknowledgement to repeat, once until the sender is
-    /// heard again.
+    /// The sender's leader has changed. Returns the acknowledgement to repeat, only once until its next envelope
+    /// arrives.
     pub(super) fn redirected(&mut self, from: ShardId) -> Option<u64> {
         let link = self.links.get_mut(&from)?;
         let is_owed = std::mem::take(&mut link.is_heard) && link.committed > 0;
         is_owed.then_some(link.committed)
     }
 
-    /// Takes an envelope that is within the window. It is handled once all before it have arrived.
+    /// Buffers an envelope that is within the window. It is handled once all earlier ones have arrived.
     pub(super) fn arrive(&mut self, from: ShardId, envelope: Envelope, window: usize) -> Arrival {
         let link = self.links.entry(from).or_default();
         link.is_heard = true;
@@ -88,15 +88,14 @@ impl Inbox {
         if std::mem::replace(&mut link.queued, true) { Arrival::Kept } else { Arrival::Queue }
     }
 
-    /// The message to be handled next, with its envelope: the envelope, and the message's number in
-    /// it.
+    /// The next message to handle: its envelope, and its index in that.
     pub(super) fn head(&self, from: ShardId) -> Option<(&Envelope, usize)> {
         let link = self.links.get(&from)?;
         let messages = usize::try_from(link.position.messages).expect("of an envelope in memory");
         link.pending.front().map(|envelope| (envelope, messages))
     }
 
-    /// What has arrived on a link and is not handled, in order.
+    /// The messages of a link that have arrived and are not handled, in order.
     pub(super) fn unhandled(&self, from: ShardId) -> Vec<Parcel> {
         let Some((_, mut handled)) = self.head(from) else { return Vec::new() };
         let parcels = self.links[&from].pending.iter().flat_map(|it| &it.parcels);
@@ -109,7 +108,7 @@ impl Inbox {
         parcels.filter_map(rest).collect()
     }
 
-    /// The message at the head has been handled.
+    /// Moves the link past its next message, which has been handled.
     pub(super) fn advance(&mut self, from: ShardId) {
         let link = self.links.get_mut(&from).expect("it has a head");
         let envelope = link.pending.front().expect("it has a head");
@@ -121,17 +120,17 @@ impl Inbox {
         self.advanced.insert(from);
     }
 
-    /// The link has nothing more to be handled, or stands elsewhere.
+    /// Notes that the link has left the work queue.
     pub(super) fn leave_line(&mut self, from: ShardId) {
         self.links.get_mut(&from).expect("it stood in line").queued = false;
     }
 
-    /// Number of the last envelope handled to its end.
+    /// Number of the last fully handled envelope.
     pub(super) fn handled(&self, from: ShardId) -> u64 {
         self.links.get(&from).map_or(0, |link| link.position.handled)
     }
 
-    /// Where the links stand that the open record handled further.
+    /// Takes the new positions of the links that the open record advances.
     pub(super) fn take_advanced(&mut self) -> Vec<(ShardId, LinkIn)> {
         let advanced = std::mem::take(&mut self.advanced);
         advanced.into_iter().map(|from| (from, self.links[&from].position)).collect()

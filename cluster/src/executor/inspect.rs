@@ -28,7 +28,7 @@ const PAGE_BYTES_MAX: usize = 256 * 1024;
 const EXAMINED_MAX: usize = 256;
 
 impl Executor {
-    /// Whether a request is a [`ReadEntity`]. A kind's own query with that tag comes first.
+    /// Whether a request is a [`ReadEntity`]. A kind's own query with that tag takes precedence.
     pub(super) fn is_inspection(&self, request: &Request) -> bool {
         request.tag == ReadEntity::TAG
             && request.verb == Verb::Query

@@ -12,31 +12,29 @@ use crate::request::{Answer, Request};
 use crate::slots::{Directory, ShardId};
 use crate::stream::{Mark, Publication, StreamId};
 
-/// Parts and settings of an executor.
+/// Dependencies and settings of an executor.
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// Which shard.
     pub shard: ShardId,
     /// The cluster incarnation.
     pub incarnation: u64,
     /// The registered kinds.
     pub registry: Arc<Registry>,
-    /// Which shard has which slots.
+    /// The mapping of slots to shards.
     pub directory: Arc<Directory>,
-    /// What layouts may be written.
+    /// The finalized release, whose layouts may be written.
     pub release: Release,
     /// Seed of the random numbers that handlers see.
     pub chance: u64,
-    /// Limits.
     pub knobs: Knobs,
 }
 
-/// Which commands are taken.
+/// The commands that a shard admits, depending on the state of its disk.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Admission {
     /// All commands.
     All,
-    /// None: the disk does not keep up.
+    /// No commands: the disk does not keep up.
     None,
     /// Only commands that free space: the disk is full.
     Freeing,
@@ -49,7 +47,6 @@ pub enum Input {
     Request {
         /// Chosen by the driver.
         ticket: u64,
-        /// The request.
         request: Request,
     },
     /// An envelope from another shard, sealed.
@@ -63,11 +60,11 @@ pub enum Input {
         /// Number of the last one.
         number: u64,
     },
-    /// A shard is led elsewhere than was thought: what was sent to it lately may not have arrived.
+    /// The leader of a shard has changed, so recent envelopes and acknowledgements to it may be lost.
     Redirected(ShardId),
-    /// Items appended to a stream from now on are published.
+    /// Starts publishing the items that are appended to a stream.
     Follow(StreamId),
-    /// The items of a stream are no longer wanted.
+    /// Stops publishing the items of a stream.
     Unfollow(StreamId),
     /// Turns reports of changed entities on or off.
     ReportChanges(bool),
@@ -87,17 +84,12 @@ pub enum Output {
     Answer {
         /// Ticket of the request.
         ticket: u64,
-        /// What became of it.
+        /// Its outcome or failure.
         answer: Answer,
     },
     /// An envelope for another shard, sealed.
-    Envelope {
-        /// The receiver.
-        to: ShardId,
-        /// The envelope.
-        envelope: Bytes,
-    },
-    /// Envelopes of another shard have been handled.
+    Envelope { to: ShardId, envelope: Bytes },
+    /// Acknowledges the handled envelopes of another shard.
     Acknowledge {
         /// Their sender.
         to: ShardId,
@@ -108,14 +100,13 @@ pub enum Output {
     Published(Publication),
     /// A change of this entity has committed.
     Changed(Mark),
-    /// This activation is over: make a new executor, or none.
+    /// This activation has ended. Serving the shard again needs a new executor.
     Ended,
 }
 
-/// How a shard is doing.
+/// Status and counters of a shard.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Status {
-    /// Which shard.
     pub shard: ShardId,
     /// Whether it serves.
     pub serving: bool,
@@ -133,10 +124,10 @@ pub struct Status {
     pub outbox_bytes: usize,
     /// Wake-ups that are not due yet.
     pub wake_ups: usize,
-    /// Entities that wait for an operator.
+    /// Quarantined entities.
     pub quarantined: usize,
     /// Dead letters that an operator has neither redriven nor deleted.
     pub dead_letters: u64,
-    /// What it has handled lately.
+    /// Its recent load.
     pub load: Load,
 }

@@ -4,8 +4,8 @@
 //! 2. One record has all its other effects and its reply, and marks the journal as committed.
 //! 3. The parts are read back and applied, by this activation or a later one. Then the entity is served again.
 //!
-//! Each step waits until the one before has committed, so the commands of other entities go in between. Only the saving
-//! of a volatile entity is pipelined.
+//! Each step waits for the commit of the previous one, so the commands of other entities are interleaved. Only the
+//! saving of a volatile entity is pipelined.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
@@ -49,7 +49,7 @@ pub(super) struct Journal {
     pub(super) is_refusable: bool,
     /// Number of the next part.
     next: u64,
-    /// The last record that has written for it.
+    /// Sequence number of the last record that has written to it.
     pub(super) written_by: u64,
     /// Ticket of the read under way.
     fetch: Option<u64>,
@@ -59,18 +59,18 @@ pub(super) struct Journal {
 pub(super) type Rows = Box<dyn Iterator<Item = (Vec<u8>, Option<Bytes>)> + Send>;
 
 pub(super) enum Stage {
-    /// The rows of a command are written.
+    /// The rows of a command are being written as parts.
     Staging(Peekable<Rows>),
-    /// All are, and the command has its turn again.
+    /// All parts are written, and the command gets another turn to commit.
     Staged,
-    /// The disk has filled up before that, and the command has its turn again to be refused.
+    /// The disk filled up during staging, and the command gets another turn to be refused.
     Refused,
     Applying,
-    /// The rows of a volatile entity are written.
+    /// The rows of a volatile entity are being saved.
     Saving(Peekable<Rows>),
-    /// They are read back, unless volatile entities are suspended.
+    /// Saved rows are being read back, unless volatile entities are suspended.
     Restoring(EphemeralRows),
-    /// The parts are void, and removed.
+    /// The parts are void, and are being removed.
     Removing,
     /// The rows of a command go into an ephemeral entity. Nothing is stored.
     Merging(Peekable<Rows>),
@@ -85,7 +85,7 @@ impl Journal {
 }
 
 impl Journals {
-    /// Takes in the result of a read, or gives it back if no journal waits for it.
+    /// Consumes the result of a fetch, or returns it if no journal waits for it.
     pub(super) fn fetched(&mut self, ticket: u64, fetched: Fetched) -> Option<Fetched> {
         match (self.open.values_mut().find(|it| it.fetch == Some(ticket)), fetched) {
             (Some(journal), Fetched::Rows(rows)) => {
@@ -98,7 +98,7 @@ impl Journals {
 }
 
 impl Executor {
-    /// Goes on with a journal of an earlier activation.
+    /// Resumes a journal of an earlier activation.
     pub(super) fn load_journal(&mut self, Header { entity, state }: Header) {
         let stage = match state {
             State::Void if !probe::mutant!(OpenJournalApplied) => Stage::Removing,
@@ -108,7 +108,7 @@ impl Executor {
         self.journals.open.insert(entity, Journal::new(stage, 0));
     }
 
-    /// Whether the next work of an entity has to wait. It gets its turn again when that may have changed.
+    /// Whether the next work of an entity has to wait. The work is retried when that may have changed.
     pub(super) fn holds_back(&mut self, address: &Address) -> bool {
         let has_journal =
             self.journals.open.contains_key(address) && !probe::mutant!(JournalOvertaken);
@@ -120,8 +120,8 @@ impl Executor {
         is_held
     }
 
-    /// Gives back the result of a command that fits into a record. Otherwise the next run of its handler yields it, without
-    /// the rows that a journal has by then.
+    /// Returns the result of a command if it fits into a record. Otherwise it stages the rows in a journal, and the
+    /// next run of the handler yields the result without them.
     pub(super) fn stage(
         &mut self,
         address: &Address,
@@ -225,7 +225,7 @@ impl Executor {
         }
     }
 
-    /// Returns whether the journal goes on.
+    /// Returns whether the journal has further steps.
     fn step_journal(
         &mut self,
         ledger: &mut dyn Ledger,
@@ -273,7 +273,7 @@ impl Executor {
                 }
             }
             (Stage::Merging(rows), _) => {
-                // One that is not volatile may have been evicted.
+                // An entity that is not volatile may have been evicted.
                 let Some(resident) = self.entities.get(self.entities.place(of), of) else {
                     return false;
                 };
@@ -316,7 +316,7 @@ impl Executor {
     }
 }
 
-/// The number behind that of the last part.
+/// The number after that of the last part.
 fn end_of(parts: &[(Bytes, Bytes)]) -> u64 {
     parts.last().and_then(|it| it.0.last_chunk()).map_or(0, |it| u64::from_be_bytes(*it) + 1)
 }

@@ -1,8 +1,8 @@
-//! Idempotency of commands under an `Idempotency-Key`: their replies, kept for a day as rows.
+//! Deduplication of commands with an `Idempotency-Key`. Their replies are stored as rows for a day.
 //!
-//! Each new key of a slot sweeps out a few of the slot's expired ones, so that no other sweeping is
-//! needed: what is kept beyond its time is bounded by what was once allowed. A slot of which none can have
-//! expired is not looked through: that would cost as much as all else that is done for a key.
+//! Each new key removes a few expired keys of its slot, so no background sweep is needed, and the expired keys never
+//! exceed what was once allowed. A slot in which no key can have expired is not scanned, because that would double the
+//! cost of a key.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,10 +22,10 @@ use crate::request::{Answer, Failure, FirstCommand, UNCOUNTED_PREFIX};
 use crate::slots::Slot;
 use crate::storage;
 
-/// Expired keys swept out by a new one: more than one, so that sweeping gains on them.
+/// Expired keys that a new key removes. More than one, so that removal outpaces insertion.
 const SWEPT: usize = 2;
 
-/// A key as a request uses it.
+/// The idempotency key of a request, with its scope and fingerprint.
 pub(super) struct Used<'a> {
     pub(super) slot: Slot,
     pub(super) account: Id,
@@ -35,19 +35,18 @@ pub(super) struct Used<'a> {
     pub(super) sealer: &'a Sealer,
 }
 
-/// What using a new key changes besides keeping the reply.
+/// The bookkeeping for a new idempotency key, besides storing the reply.
 #[derive(Debug)]
 pub(super) struct Use {
-    /// Keys of the account, this one not counted.
+    /// Number of the account's keys, without this one.
     count: u32,
-    /// Rows of expired keys, and counts of their accounts.
+    /// Writes that remove expired keys and update the counts of their accounts.
     sweep: Vec<Write>,
-    /// Until when none of the slot expires, if that was found out.
+    /// Earliest expiry of a key in the slot, if the scan has found it.
     none_expires_until: Option<Time>,
 }
 
-/// Until when none of a slot's keys expires, of those slots that were looked through. Keys that come later
-/// expire later.
+/// Earliest expiry of a key, for each slot that was scanned. Keys added later expire later.
 #[derive(Debug, Default)]
 pub(super) struct KeyExpiryCache(BTreeMap<Slot, Time>);
 
@@ -57,7 +56,7 @@ impl KeyExpiryCache {
         self.0.get(&slot).is_some_and(|until| now < *until)
     }
 
-    /// Learns what was found out on the way.
+    /// Caches the earliest expiry that a lookup has found.
     pub(super) fn learn(&mut self, slot: Slot, usage: &Use) {
         if let Some(until) = usage.none_expires_until {
             self.0.insert(slot, until);
@@ -65,11 +64,7 @@ impl KeyExpiryCache {
     }
 }
 
-/// Looks a key up.
-///
-/// # Errors
-///
-/// What has to be fetched first.
+/// Looks up an idempotency key. The error names the rows that must be fetched first.
 pub(super) fn look_up(
     reader: &Reader<'_>,
     key_expiry: &KeyExpiryCache,
@@ -96,7 +91,7 @@ pub(super) fn look_up(
             probe::sometimes!(KeyAnswered);
             return Ok(LookedUp::Known(answer));
         }
-        // It is used anew: its old age must not sweep out its new reply.
+        // The expired key is reused: remove its old index entry, or a sweep would delete the new reply.
         usage.sweep(storage::reply_age(slot, at, account, key));
         swept_own += weight(key);
     }
@@ -104,14 +99,15 @@ pub(super) fn look_up(
         swept_own += usage.sweep_oldest(reader, used, now)?;
     }
     usage.count = left(count(reader, slot, account)?, swept_own);
-    // A refusal sweeps nothing. So a key that sweeps is taken, or expired rows that do not count could block all others.
+    // A refused command sweeps nothing. So a key that sweeps is accepted above the limit, or expired uncounted rows
+    // could block the sweep for ever.
     if usage.count >= OUTSIDE_KEYS_MAX && weight(key) > 0 && usage.sweep.is_empty() {
         return Ok(LookedUp::Known(Answer::Failure(Failure::TooManyKeys)));
     }
     Ok(LookedUp::New(Some(usage)))
 }
 
-/// Only the attempt that has stored a reply knows which command gave it. Every other one needs the checkpoint.
+/// Only the attempt that stored a reply knows which command produced it. Any other attempt needs the stored checkpoint.
 fn answer_to_repeat(stored: Reply, checkpoint: &[u8]) -> Answer {
     if stored.checkpoint == checkpoint || probe::mutant!(ReplyOfOtherCommand) {
         return Answer::Outcome(stored.outcome);
@@ -164,7 +160,7 @@ impl Use {
         Ok(own)
     }
 
-    /// Keeps a reply, and yields the rows for it.
+    /// Returns the writes that store a reply, with those of the sweep.
     pub(super) fn keep(self, used: &Used<'_>, time: Time, outcome: &Outcome) -> Vec<Write> {
         let Used { slot, account, key, fingerprint, checkpoint, sealer } = *used;
         let row_key = storage::reply_outside(slot, account, key);
@@ -179,8 +175,8 @@ impl Use {
     }
 }
 
-/// What is left of a count. An activation that has lost the shard and does not know it yet may read
-/// rows of two moments, and so a count that is too small; nothing that it makes of it can commit.
+/// Subtracts swept keys from a count. It saturates, because a deposed activation may read an inconsistent count; none
+/// of its writes can commit.
 fn left(count: u32, swept: u32) -> u32 {
     count.saturating_sub(swept)
 }

@@ -2,7 +2,7 @@
 
 use crate::limits;
 
-/// The limits that decide when an executor slows down. Correctness depends on none of them.
+/// The limits for batching and back-pressure. Correctness depends on none of them.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Knobs {
     /// [`limits::QUEUE_MAX`]

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use entity::{Address, Time, data};
 
-/// Over how long rates are taken.
+/// The window over which rates are measured.
 const WINDOW: Duration = Duration::from_secs(5);
 
-/// One in so many is sampled for its entity. A prime, so that regular patterns of clients do not hide one.
+/// One in this many requests is sampled. A prime, so that periodic traffic does not hide an entity.
 const SAMPLED_EVERY: u64 = 7;
 
-/// Entities that are counted at a time. One with more than this part of the load is among them.
+/// Most entities that are tracked at a time. Any entity with more than `1 / COUNTED_MAX` of the load is among them.
 const COUNTED_MAX: usize = 32;
 
 /// Most hot entities that are reported.
@@ -38,7 +38,7 @@ pub struct HotEntity {
     pub per_second: u64,
 }
 
-/// Counts in windows.
+/// Measures the load in fixed windows.
 #[derive(Debug, Default)]
 pub(super) struct LoadMeter {
     open: Window,
@@ -49,7 +49,7 @@ pub(super) struct LoadMeter {
 struct Window {
     began: Time,
     count: u64,
-    /// Frequent items after Misra and Gries.
+    /// Misra-Gries summary of the most frequent entities.
     sampled: BTreeMap<Address, u64>,
 }
 

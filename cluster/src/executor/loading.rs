@@ -25,12 +25,12 @@ impl Executor {
         ledger.fetch(self.ticket(), Want::Rows(range));
     }
 
-    /// Rows have been read: keeps them, and reads on or serves.
+    /// Loads a page of rows, then fetches the next page or confirms the activation.
     pub(super) fn loaded(&mut self, ledger: &mut dyn Ledger, fetched: Fetched) {
-        // A single row was not asked for.
+        // Loading fetches only ranges.
         let Fetched::Rows(rows) = fetched else { return };
         for (key, row) in &rows {
-            // The roster that has sent the node here may be old.
+            // The shard may have left this group: the cluster metadata that placed it here may be stale.
             if storage::is_residence(key)
                 && decode::<Residence>(row).stage != Stage::Serving
                 && !probe::mutant!(SealIgnored)
@@ -49,7 +49,7 @@ impl Executor {
         }
     }
 
-    /// Keeps one row of the executor's own in memory.
+    /// Loads one of the executor's own rows into memory.
     fn keep(&mut self, key: &Bytes, row: &Bytes) {
         let class = storage::class_of(key);
         let is = |it: Class| class == Some(it as u8);
@@ -95,15 +95,15 @@ impl Executor {
         }
     }
 
-    /// Asks whether the activation is still the current one. Pages were read one after the other: they
-    /// belong together only if no other activation has begun meanwhile.
+    /// Confirms with a barrier that the activation is still current. The pages were read one by one, so they are
+    /// consistent only if no other activation has begun meanwhile.
     fn confirm(&mut self, ledger: &mut dyn Ledger) {
         let ticket = self.ticket();
         self.phase = Phase::Confirming { ticket };
         ledger.barrier(ticket);
     }
 
-    /// Everything that has to be in memory is, and belongs together.
+    /// Starts serving, once the loaded state is complete and confirmed.
     pub(super) fn serve(&mut self) {
         self.phase = Phase::Serving;
         self.route_as_stored();
@@ -115,14 +115,14 @@ impl Executor {
         self.replies.sort_by_age();
         let own = self.setup.shard;
         let handled = self.inbox.handled(own);
-        // What the shard sent to itself has no other receiver that acknowledges it.
+        // Acknowledgements are not stored, so the shard acknowledges its handled envelopes to itself again.
         self.outbox.acknowledge(own, handled, self.now);
         for envelope in self.outbox.unhandled(own, handled) {
             self.deliver_to_self(envelope);
         }
     }
 
-    /// Gives the shard an envelope that it sent to itself: it need not travel.
+    /// Delivers an envelope from the shard to itself, without the network.
     pub(super) fn deliver_to_self(&mut self, envelope: crate::envelope::Envelope) {
         let own: ShardId = self.setup.shard;
         match self.inbox.arrive(own, envelope, usize::MAX) {

@@ -1,8 +1,9 @@
-//! Mailboxes: messages to a slow entity leave their link, so that they hold up no others.
+//! Mailboxes: messages to a slow entity are moved off their link, which avoids head-of-line blocking.
 //!
-//! The record that moves the link on stores the message among the wake-ups of its slot, and the record that handles it removes
-//! it. So failovers, splits and backups keep it. Entities with one key share a mailbox: sagas rely on the order of
-//! their messages. After a [quarantine](super::quarantine) a mailbox also orders the timers that have waited.
+//! The record that advances the link stores the message among the wake-ups of its slot, and the record that handles it
+//! removes it. So it survives failovers, splits and backups. Entities with the same key share a mailbox, because sagas
+//! rely on the order of their messages. After a [quarantine](super::quarantine) a mailbox also orders the timers that
+//! have waited.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +19,7 @@ use super::stored::{WakeUp, encode};
 use crate::slots::{ShardId, Slot};
 use crate::storage;
 
-/// What a message takes in memory besides its bodies, in bytes, roughly.
+/// Approximate memory of a message besides its bodies, in bytes.
 const OVERHEAD_BYTES: usize = 256;
 
 /// The mailboxes of a shard.
@@ -27,7 +28,8 @@ pub(super) struct Mailboxes {
     /// By the key of the receiver.
     lines: BTreeMap<Vec<u8>, Line>,
     bytes: usize,
-    /// The links that have waited for room. Each may add one message, also if another was quicker.
+    /// The links that have waited for mailbox space. Each may add one message, even if another link took the space
+    /// first.
     waited: BTreeSet<ShardId>,
     /// The links whose next message has had a detached run while there was no room.
     pub(super) running: BTreeSet<ShardId>,
@@ -35,15 +37,15 @@ pub(super) struct Mailboxes {
 
 /// One mailbox. The keys of its rows sort by time.
 struct Line {
-    /// The row that is among the wake-ups that are due.
+    /// Key of its first row, which is kept among the due wake-ups.
     first: Bytes,
     rest: BTreeMap<Bytes, WakeUp>,
-    /// Whether timers that become due join it, so as not to pass older ones.
+    /// Whether timers that become due are appended to it, so that they do not overtake older ones.
     takes_timers: bool,
 }
 
 impl Mailboxes {
-    /// How many there are. None is empty.
+    /// The number of mailboxes. None is empty.
     pub(super) fn count(&self) -> usize {
         self.lines.len()
     }
@@ -56,7 +58,7 @@ impl Mailboxes {
         self.lines.values().map(|it| 1 + it.rest.len()).sum()
     }
 
-    /// The rows of a mailbox behind the first one.
+    /// The rows of a mailbox after the first one.
     pub(super) fn line(&self, key: &[u8]) -> impl Iterator<Item = (&Bytes, &WakeUp)> + use<'_> {
         self.lines.get(key).into_iter().flat_map(|it| &it.rest)
     }
@@ -73,7 +75,7 @@ impl Executor {
             && !self.mailboxes.running.contains(&link)
     }
 
-    /// Whether messages may leave their links now.
+    /// Whether the mailboxes have space for another message.
     fn has_mailbox_room(&self) -> bool {
         !probe::mutant!(SlowEntityHoldsLink)
             && self.mailboxes.bytes < self.setup.knobs.outbox_bytes_soft
@@ -105,7 +107,7 @@ impl Executor {
         self.add_to_mailbox(key, row)
     }
 
-    /// Stores the next message of a link among the wake-ups, and moves the link on.
+    /// Stores the next message of a link among the wake-ups, and advances the link.
     pub(super) fn store_message(&mut self, link: ShardId, message: Message) -> (Bytes, WakeUp) {
         let Message { from, to, command, body, refused, sent } = message;
         let at = self.next_time(sent);
@@ -165,14 +167,15 @@ impl Executor {
         row
     }
 
-    /// If a row is the first of its mailbox, gives the next one its turn.
+    /// If a row is the first of its mailbox, schedules the next one.
     pub(super) fn leave_mailbox(&mut self, key: &Bytes, row: &WakeUp) {
         let line = self.mailboxes.lines.get_mut(&row.to.key);
         let Some(line) = line.filter(|it| it.first == *key) else { return };
         self.mailboxes.bytes -= bytes_of(row);
         if let Some((key, next)) = line.rest.pop_first() {
             line.first = key.clone();
-            // In the shard's line, a mailbox would empty more slowly than its links fill it.
+            // It goes to the entity's own queue: in the shard's queue, a mailbox would drain more slowly than its links
+            // fill it.
             self.queue.push_to(&next.to, Work::WakeUp(key.clone()), self.flight.committed);
             self.due.insert(key, next);
         } else {
@@ -198,7 +201,7 @@ impl Executor {
     }
 }
 
-/// What a message takes in memory. Timers count as nothing, since their number has a limit.
+/// The memory of a message, in bytes. Timers count as zero, since their number has its own limit.
 pub(super) fn bytes_of(row: &WakeUp) -> usize {
     let refused = row.refused.as_ref().map_or(0, |it| it.body.len());
     if row.from.is_some() { OVERHEAD_BYTES + row.body.len() + refused } else { 0 }

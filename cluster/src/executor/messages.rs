@@ -1,4 +1,4 @@
-//! One message of a link, one wake-up.
+//! Handling of messages from links, and of wake-ups.
 
 use bytes::Bytes;
 use entity::application::ApplicationError;
@@ -24,7 +24,7 @@ use crate::request::Failure;
 use crate::slots::{META, ShardId, Slot};
 use crate::storage;
 
-/// A message as it is handled: taken out of its envelope.
+/// A single message, unpacked from its envelope or its stored row.
 pub(super) struct Message {
     pub(super) from: Address,
     pub(super) to: Address,
@@ -44,15 +44,15 @@ impl Message {
             command: row.command,
             body: row.body.into(),
             refused: row.refused,
-            // Never before its time, even if the clock that called it due has been set back since.
+            // The handler's time is never before the due time, even if the clock has been set back since.
             sent: storage::wake_up_at(key).expect("written by `accept`"),
         }
     }
 }
 
 impl Executor {
-    /// Handles the next message of a link, exactly once: whatever its handler says, the record that
-    /// holds the effects also moves the link on.
+    /// Handles the next message of a link exactly once: whatever the handler returns, the record that holds its effects
+    /// also advances the link.
     pub(super) fn message(
         &mut self,
         ledger: &mut dyn Ledger,
@@ -70,7 +70,7 @@ impl Executor {
             }
             Attempt::Done
         } else if is_held && !self.has_parking_room(&message.to.key) {
-            // Its link must not wait for an operator.
+            // The link must not block until an operator releases the entity.
             self.give_up(&message, &Failure::Quarantined.problem());
             Attempt::Done
         } else if self.needs_mailbox(from, &message) {
@@ -96,7 +96,7 @@ impl Executor {
         Attempt::Done
     }
 
-    /// Moves a link on by one message, in the open record.
+    /// Advances a link by one message, in the open record.
     pub(super) fn advance_link(&mut self, from: ShardId) {
         self.inbox.advance(from);
         self.mailboxes.running.remove(&from);
@@ -113,10 +113,10 @@ impl Executor {
         }
     }
 
-    /// Passes a message on to the shard that has taken the slot of its receiver.
+    /// Forwards a message to the shard that has taken over the slot of its receiver.
     fn forward(&mut self, link: ShardId, message: Message, caller: &Caller) -> Attempt {
         let Message { from, to, command, body, refused, sent } = message;
-        // What the shard had sent to itself went with the handover.
+        // The shard's messages to itself were already sent to the child with the handover.
         let is_due = link != self.setup.shard;
         if is_due && !self.may_send(caller) {
             return Attempt::Postpone;
@@ -179,7 +179,7 @@ impl Executor {
         attempt
     }
 
-    /// Takes a due row out of line if it must not run now. Returns whether it has.
+    /// Drops, parks or defers a due row that must not run now. Returns whether it did.
     fn set_aside(&mut self, key: &Bytes) -> bool {
         let row = &self.due[key];
         if self.discarded.remove(key) {
@@ -193,7 +193,7 @@ impl Executor {
         true
     }
 
-    /// None if the handler has panicked or cannot run: the work is then tried again, or parked.
+    /// Runs the handler of a message. None if it has panicked or cannot run: the work is then retried, or parked.
     fn handle(
         &mut self,
         ledger: &dyn Ledger,
@@ -256,7 +256,7 @@ impl Executor {
     fn why_undeliverable(&self, message: &Message) -> Option<Problem> {
         let kind = message.to.kind;
         let is_missing = self.setup.registry.kind(kind).is_none();
-        // No dead letter will tell of it: a redrive would run a step that its saga has given up.
+        // This leaves no dead letter, because a redrive would run a step that its saga has abandoned. So it is logged.
         if is_missing && message.refused.is_some() {
             tracing::warn!(
                 code = "service_missing",
@@ -272,7 +272,7 @@ impl Executor {
         (!self.is_understood(message)).then(|| Failure::Malformed.problem())
     }
 
-    /// Keeps work that a corrected program could run, and gives up any other.
+    /// Keeps failed work that a corrected program could run, and treats any other as undeliverable.
     fn failed(
         &mut self,
         message: &Message,
@@ -282,7 +282,7 @@ impl Executor {
         may_wait: bool,
     ) -> Option<Attempt> {
         let may_wait = may_wait && self.setup.shard != META && !probe::mutant!(QuarantineDropsWork);
-        // A sender that has asked to be told is refused, like the caller of a request.
+        // A sender that has asked for refusals gets one, like the caller of a request.
         if may_wait && *failure == Failure::Panicked && message.refused.is_none() {
             self.note_panic(run, panic);
         } else if may_wait && *failure == Failure::Unreadable {
@@ -297,7 +297,7 @@ impl Executor {
         None
     }
 
-    /// Puts back in line what waits for a shorter outbox or fewer wake-ups, when there is room or it has waited for long.
+    /// Requeues the work that waits for a shorter outbox or fewer wake-ups, when there is room or its pause is over.
     pub(super) fn resume_postponed(&mut self) {
         let Some(until) = self.postponed_until() else { return };
         if until > self.now && (self.is_outbox_full() || self.is_backing_off) {
@@ -308,8 +308,7 @@ impl Executor {
         self.queue.resume_postponed();
     }
 
-    /// When some of what waits for a shorter outbox is let through. A clock that was set back does not
-    /// put that off.
+    /// When postponed work is retried. A clock that was set back does not delay that.
     pub(super) fn postponed_until(&self) -> Option<Time> {
         self.queue.postponed_since().map(|it| it.min(self.now) + resend_after())
     }
@@ -325,8 +324,8 @@ impl Executor {
         self.outbox.bytes() > self.setup.knobs.outbox_bytes_hard
     }
 
-    /// Whether what a handler sends may join the outbox. Wake-ups could go on for ever: they wait until
-    /// it is shorter, however long that takes.
+    /// Whether a handler's messages may enter the outbox. A full outbox lets a few through, but none of wake-ups, which
+    /// could fill it without end.
     fn may_send(&mut self, caller: &Caller) -> bool {
         if !self.is_outbox_full() {
             return true;

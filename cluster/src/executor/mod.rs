@@ -1,29 +1,29 @@
 //! Executor: runs the entities of one shard and commits their effects.
 //!
-//! A plain state machine: inputs and a moment go in, outputs come out, and the shard's history is
-//! known only through [`crate::ledger::Ledger`]. It has no clock, thread or task of its own.
+//! A pure state machine: it takes inputs and the current time, yields outputs, and reaches the shard's history only
+//! through [`crate::ledger::Ledger`]. It has no clock, thread or task of its own.
 //!
-//! One activation lives through three phases: it claims the shard, loads what has to be in memory,
-//! and serves until it loses the fence. In reading order:
+//! An activation has three phases: it claims the shard, loads the state that has to be in memory, and serves until
+//! another activation fences it off. In reading order:
 //!
 //! - `interface`: inputs and outputs
 //! - `shard`: state machine
 //! - `turns`: scheduling of pending work
 //! - `commands`: one request, from id to answer
-//! - `run`: one run of a handler; `workers`: slow ones, beside the shard
+//! - `run`: one run of a handler; `workers`: detached runs of slow ones
 //! - `messages`: messages from other shards, and wake-ups; `mailboxes`: those that wait for a slow entity
-//! - `quarantine`: entities whose handlers fail, and their parked work; `monitor`: the port that notices crashes and hangs
+//! - `quarantine`: entities whose handlers fail, and their parked work; `monitor`: detection of crashes and hangs
 //! - `operate`: operator commands to the shard; `inspect`, `pending`: the operator's view of an entity
-//! - `effects`: effects of a handler, collected into the open record
+//! - `effects`: the commit path, from the effects of a handler to a proposed record
 //! - `batch`: the open record, and those in flight
 //! - `waiting`: answers that wait until everything they saw is durable
 //! - `view`, `overlay`: read view: uncommitted rows on top of committed ones
 //! - `queue`: pending work, and work that waits for a row
 //! - `entities`: entities in memory; `ephemeral`: the rows of those that are not stored
 //! - `journals`: writes that span records; `volatile`: volatile entities across a planned change of the leader
-//! - `replies`: stored replies to commands; `keys`: those under an `Idempotency-Key`
+//! - `replies`: deduplication of commands by their stored replies; `keys`: those under an `Idempotency-Key`
 //! - `events`: event log of the shard, for consumers outside handlers
-//! - `outbox`, `inbox`: the two ends of links between shards
+//! - `outbox`, `inbox`: exactly-once links between shards
 //! - `loading`: loading of a shard at takeover
 //! - `split`: splits of shards; `control`: their messages; `walk`: their scan of the rows
 //! - `resealing`: sealing of stored credentials under the current key

@@ -1,7 +1,8 @@
-//! The port to the watchdog of a node, which learns of each run of a handler.
+//! Interface to the node's watchdog, which observes each run of a handler.
 //!
-//! A handler that overflows its stack, aborts or never returns cannot be unwound: it ends the process. The monitor keeps
-//! that fault, and the next process has the entity [quarantined](super::quarantine) before it runs any handler.
+//! A handler that overflows its stack, aborts or never returns cannot be unwound: it ends the process. The monitor
+//! persists that fault, and the next process has the entity [quarantined](super::quarantine) before it runs any
+//! handler.
 
 use std::cell::Cell;
 use std::fmt;
@@ -13,16 +14,16 @@ use entity::{Address, Time, data};
 
 /// Watches handlers. The calls for one run come from the thread that runs it, and have to take only nanoseconds.
 pub trait Monitor: Send + Sync {
-    /// This thread begins a run.
+    /// Called when this thread begins a run.
     fn begin(&self, run: &HandlerRun<'_>);
 
-    /// Its run begins or ends a read of rows. Waiting for those is no fault of the handler.
+    /// Called before and after a read of rows, whose time does not count against the handler.
     fn set_reading(&self, is_reading: bool);
 
-    /// Its run has reached a yield point. Returns whether it is detached and has taken too long, so that it has to end.
+    /// Called at a yield point. Returns whether the run is detached and has timed out, so that it has to end.
     fn is_overdue(&self) -> bool;
 
-    /// Its run has ended.
+    /// Called when the run has ended.
     fn end(&self);
 
     /// The faults that have ended processes of this node or another, until their shards have stored them.

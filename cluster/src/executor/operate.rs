@@ -79,11 +79,11 @@ pub(super) fn is_understood(request: &Request) -> bool {
     request.caller == Caller::Operator && known.contains(&request.tag)
 }
 
-/// Why a shard has no outcome.
+/// Why a request has no outcome yet, or none at all.
 pub(super) enum Missing {
     /// A row has to be fetched first.
     Row(Want),
-    /// Its handler runs beside the shard, or it waits for a journal.
+    /// Its handler runs detached, or it waits for a journal.
     Detached,
     /// The request fails with this.
     Failure(Failure),
@@ -128,7 +128,7 @@ impl Executor {
         }
     }
 
-    /// Answers a question to the shard.
+    /// Answers a query that is addressed to the shard itself.
     pub(super) fn report(
         &self,
         ledger: &dyn Ledger,
@@ -203,7 +203,7 @@ impl Executor {
         }
     }
 
-    /// Position of the last item of a stream.
+    /// Offset of the last item of a stream.
     fn position(&self, reader: &Reader<'_>, of: &StreamId) -> Result<Offset, Missing> {
         if !self.has_key(&of.entity.key) {
             return Err(Missing::Failure(Failure::Moved));
@@ -268,7 +268,7 @@ impl Executor {
         }
     }
 
-    /// Takes a dead letter out.
+    /// Removes a dead letter, and returns it.
     fn take_dead_letter(
         &mut self,
         ledger: &dyn Ledger,
@@ -322,7 +322,7 @@ impl Executor {
             return EventView { offset, at, name, from, body };
         }
         let known = self.setup.registry.events.get(event);
-        // A body that cannot be read says why, as those of dead letters do.
+        // An unreadable body is shown as its error, as with dead letters.
         let show = |it: &EventType| (it.show)(&body).unwrap_or_else(|error| error.to_string());
         EventView {
             offset,

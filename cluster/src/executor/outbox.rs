@@ -12,8 +12,8 @@ use crate::record::Write;
 use crate::slots::ShardId;
 use crate::storage;
 
-/// How long simulations wait at least that have envelopes sent again soon: each repeated one is acknowledged anew,
-/// and if that repeated a whole window at once there would be more of them with every turn.
+/// Minimum delay of an early resend that a simulation injects. Each duplicate is acknowledged again, so resending a
+/// whole window without delay would multiply the traffic with every step.
 const SOON: Duration = Duration::from_millis(1);
 
 /// Envelopes that are not acknowledged, by receiver.
@@ -29,17 +29,17 @@ pub(super) struct Outbox {
 struct Link {
     /// Number of the last envelope made.
     last: u64,
-    /// All are acknowledged up to this one.
+    /// Number of the last acknowledged envelope.
     acknowledged: u64,
-    /// All have been sent up to this one.
+    /// Number of the last envelope sent.
     sent: u64,
-    /// All may be sent up to this one: their records have committed.
+    /// Number of the last envelope whose record has committed. Only envelopes up to it may be sent.
     committed: u64,
-    /// Since when nothing has been acknowledged of what was sent.
+    /// Start of the resend timeout.
     at: Time,
-    /// Whether it was sent again because it had gone to the wrong node: not twice without any progress.
+    /// Whether the envelopes were resent after a change of leader. That happens only once without progress.
     is_redirected: bool,
-    /// Those not acknowledged, in order.
+    /// The unacknowledged envelopes, in order.
     envelopes: VecDeque<(u64, Bytes)>,
 }
 
@@ -60,7 +60,7 @@ impl Outbox {
         self.links.get(&to).is_some_and(|it| it.acknowledged >= number)
     }
 
-    /// Receiver and number of the last envelope of each link that is not acknowledged to its end.
+    /// Receiver and last envelope number of each link that has unacknowledged envelopes.
     pub(super) fn unacknowledged(&self) -> BTreeMap<ShardId, u64> {
         let open = self.links.iter().filter(|(_, it)| it.last > it.acknowledged);
         open.map(|(to, it)| (*to, it.last)).collect()
@@ -76,7 +76,7 @@ impl Outbox {
         self.links.get(&to).map_or(0, |link| link.last) + 1
     }
 
-    /// What the last envelope was when the shard was taken over.
+    /// Loads the number of a link's last envelope at takeover.
     pub(super) fn load_last(&mut self, to: ShardId, last: u64) {
         let link = self.links.entry(to).or_default();
         link.last = last;
@@ -85,7 +85,7 @@ impl Outbox {
         }
     }
 
-    /// An envelope that was not known to be acknowledged when the shard was taken over.
+    /// Loads a stored envelope at takeover. It counts as unacknowledged.
     pub(super) fn load(&mut self, to: ShardId, number: u64, envelope: Bytes) {
         let link = self.links.entry(to).or_default();
         if link.envelopes.is_empty() {
@@ -97,7 +97,7 @@ impl Outbox {
         link.envelopes.push_back((number, envelope));
     }
 
-    /// Keeps a new envelope, and yields the rows for it.
+    /// Adds a new envelope, and returns the writes that store it.
     pub(super) fn push(&mut self, to: ShardId, number: u64, envelope: Bytes) -> [Write; 2] {
         let link = self.links.entry(to).or_default();
         assert_eq!(number, link.last + 1, "numbers have no gaps");
@@ -111,7 +111,7 @@ impl Outbox {
         ]
     }
 
-    /// The record that holds an envelope has committed: it may leave.
+    /// Allows an envelope to be sent, once its record has committed.
     pub(super) fn committed(&mut self, to: ShardId, number: u64) {
         let link = self.links.get_mut(&to).expect("it was pushed");
         link.committed = link.committed.max(number);
@@ -120,7 +120,7 @@ impl Outbox {
     /// The receiver has handled all envelopes up to `number`.
     pub(super) fn acknowledge(&mut self, to: ShardId, number: u64, now: Time) {
         let Some(link) = self.links.get_mut(&to) else { return };
-        // What was never sent cannot have been handled.
+        // An uncommitted envelope was never sent, so it cannot have been handled.
         let number = number.min(link.committed);
         if number <= link.acknowledged {
             return;
@@ -135,7 +135,7 @@ impl Outbox {
         }
     }
 
-    /// The receiver is led elsewhere than was thought: what it has not acknowledged is sent again now.
+    /// The receiver's leader has changed, so the unacknowledged envelopes are resent now.
     pub(super) fn redirected(&mut self, to: ShardId) {
         let Some(link) = self.links.get_mut(&to) else { return };
         if link.sent > link.acknowledged && !link.is_redirected {
@@ -144,12 +144,11 @@ impl Outbox {
         }
     }
 
-    /// Envelopes that are to leave now: new ones within the window, and again those that have waited
-    /// too long for an acknowledgement.
+    /// The envelopes to send now: new ones within the window, and those whose acknowledgement has timed out.
     pub(super) fn leaving(&mut self, now: Time, window: usize) -> Vec<(ShardId, Bytes)> {
         let mut leaving = Vec::new();
         for (to, link) in &mut self.links {
-            // A clock that was set back must not make an envelope wait for the time it was set from.
+            // A clock that was set back must not delay the resend.
             link.at = link.at.min(now);
             let waited = now.since(link.at);
             let is_due = waited >= resend_after() && !probe::mutant!(ResendForgotten);
@@ -163,7 +162,7 @@ impl Outbox {
             let new = link.envelopes.iter().filter(|(it, _)| (link.sent + 1..=until).contains(it));
             leaving.extend(new.map(|(_, envelope)| (*to, envelope.clone())));
             if until > link.sent {
-                // The first one counts: whatever is sent behind it does not put off that it is repeated.
+                // The timeout runs from the oldest unacknowledged envelope: later ones do not restart it.
                 if link.sent == link.acknowledged {
                     link.at = now;
                 }
@@ -173,14 +172,14 @@ impl Outbox {
         leaving
     }
 
-    /// Envelopes behind number `handled`, as they were when the shard was taken over.
+    /// The stored envelopes with numbers above `handled`.
     pub(super) fn unhandled(&self, to: ShardId, handled: u64) -> Vec<Envelope> {
         let Some(link) = self.links.get(&to) else { return Vec::new() };
         let waiting = link.envelopes.iter().filter(|(number, _)| *number > handled);
         waiting.map(|(_, bytes)| Envelope::open(bytes).expect("sealed by this shard")).collect()
     }
 
-    /// When something has to be sent again, if nothing is acknowledged until then.
+    /// The earliest resend timeout of any link.
     pub(super) fn next_resend(&self) -> Option<Time> {
         let waiting = self.links.values().filter(|link| link.sent > link.acknowledged);
         waiting.map(|link| link.at + resend_after()).min()
@@ -209,7 +208,7 @@ mod tests {
         Time(0) + Duration::from_millis(1_000 + millis)
     }
 
-    /// Sends one more, and yields the numbers of all that leave with it.
+    /// Pushes and commits one envelope, and returns the numbers of all that are sent with it.
     fn send(outbox: &mut Outbox, millis: u64) -> Vec<u64> {
         let number = outbox.next_number(TO);
         outbox.push(TO, number, Bytes::copy_from_slice(&number.to_be_bytes()));

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use entity::transaction::Range;
 
-/// Uncommitted rows by key. A row leaves once its record has committed and no read that began
-/// before that can still come.
+/// Uncommitted rows by key. A row is dropped once its record has committed and no older read is still pending.
 #[derive(Debug, Default)]
 pub(super) struct Overlay {
     rows: BTreeMap<Bytes, Row>,
@@ -14,11 +13,11 @@ pub(super) struct Overlay {
     written: VecDeque<(u64, Vec<Bytes>)>,
 }
 
-/// What uncommitted records did to a row.
+/// The uncommitted value of a row.
 pub(super) enum Newest<'a> {
-    /// It has this value.
+    /// The row was written with this value.
     Written(&'a Bytes),
-    /// It is gone.
+    /// The row was removed.
     Removed,
 }
 

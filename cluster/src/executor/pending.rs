@@ -22,7 +22,7 @@ impl Executor {
         found
     }
 
-    /// If `after` has run meanwhile, so has all before it, and the page begins with the first.
+    /// If `after` has run meanwhile, so has everything before it, and the page begins with the first entry.
     pub(super) fn pending_page(&self, of: &Address, after: Option<Id>) -> PendingPage {
         let all = self.pending(of);
         let last = all.iter().position(|it| storage::wake_up_id(it.0) == after);

@@ -1,9 +1,9 @@
 //! Quarantine: an entity whose handler cannot finish handles nothing until an operator releases it.
 //!
-//! Its due timers and its messages are parked. They stay stored as wake-ups, so failovers, splits and backups keep them,
-//! but they leave the queue and the [mailbox](super::mailboxes), so they hold up no other entity. Only a sender's later
-//! messages to the same key are parked behind its earlier ones, whatever their kind: sagas rely on that order. A release
-//! puts all of it back into the mailbox, ordered by time.
+//! Its due timers and its messages are parked. They stay stored as wake-ups, so they survive failovers, splits and
+//! backups, but they leave the queue and the [mailbox](super::mailboxes), so they block no other entity. Only a
+//! sender's later messages to the same key are parked behind its earlier ones, whatever their kind: sagas rely on that
+//! order. A release puts all parked work back into the mailbox, ordered by time.
 //!
 //! A partial quarantine parks only the messages of some senders, or the timers, and the entity serves all others. It is not
 //! stored: the next activation, which may have a corrected program, tries that work again.
@@ -35,7 +35,7 @@ const SWEPT_MAX: usize = 16;
 #[derive(Default)]
 pub(super) struct Quarantines {
     pub(super) entities: BTreeMap<Address, Quarantined>,
-    /// No entity is in both.
+    /// Partial quarantines. An entity with a full quarantine has none.
     partial: BTreeMap<Address, PartialQuarantine>,
     /// When entities were released. A node that was down may still report a fault from before.
     released: BTreeMap<Address, Time>,
@@ -52,9 +52,9 @@ pub(super) struct Quarantines {
 
 struct PartialQuarantine {
     since: Time,
-    /// Of the first work that had to wait.
+    /// The reason of the first work that was parked.
     reason: String,
-    /// Those whose messages wait. None stands for the timers.
+    /// The senders whose messages are parked. `None` stands for the timers.
     senders: BTreeSet<Option<Address>>,
 }
 
@@ -164,7 +164,7 @@ impl Executor {
         self.quarantine(run.to, Some(command), reason, QuarantineState::AnswersQueries);
     }
 
-    /// Has a message wait with the later ones of its sender, or a timer with the later timers.
+    /// Parks the messages of this run's sender from now on, or the timers if it is a timer.
     pub(super) fn quarantine_partly(&mut self, run: &Run<'_>, cause: &str) {
         let sender = if let Caller::Entity(it) = run.caller { Some(it.clone()) } else { None };
         self.quarantines.panics.remove(run.to);
@@ -184,7 +184,7 @@ impl Executor {
         self.family(run.to.kind).command(run.command).expect("looked up before it ran").name
     }
 
-    /// Returns the part of the reason that is kept.
+    /// Logs a quarantine, and returns the truncated reason.
     fn log_quarantine(
         &self,
         entity: &Address,
@@ -212,13 +212,14 @@ impl Executor {
         }
     }
 
-    /// Whether the entity is one of this shard. Without the meta entity nothing could be released.
+    /// Whether this shard may quarantine the entity. The meta entity is exempt, because nothing could be released
+    /// without it.
     fn may_quarantine(&self, entity: &Address) -> bool {
         let own = self.setup.shard;
         own != META && self.setup.directory.shard_for(entity) == Some(own)
     }
 
-    /// Quarantines an entity in the open record. A quarantine that is as strict stays as it is.
+    /// Quarantines an entity in the open record. An existing quarantine that is at least as strict is unchanged.
     pub(super) fn quarantine(
         &mut self,
         entity: &Address,
@@ -273,7 +274,7 @@ impl Executor {
         }
     }
 
-    /// Puts all that is parked for a key into its mailbox. What still has to wait is parked again at its turn.
+    /// Moves all parked work of a key into its mailbox. Work that still has to wait is parked again at its turn.
     pub(super) fn unpark(&mut self, key: &[u8]) {
         let Some(Parked { rows, bytes, .. }) = self.quarantines.parked.remove(key) else { return };
         self.quarantines.parked_bytes -= bytes;

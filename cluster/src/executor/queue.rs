@@ -17,7 +17,7 @@ use crate::slots::ShardId;
 /// A unit of work.
 #[derive(Clone, Debug)]
 pub(super) enum Work {
-    /// A request from outside, and when it has arrived; the ticket names it in the answer.
+    /// A request from outside, with its arrival time. The ticket identifies it in the answer.
     Request { ticket: u64, request: Box<Request>, at: Time, begin_by: Duration },
     /// The next message of the link from a shard.
     Link(ShardId),
@@ -25,7 +25,7 @@ pub(super) enum Work {
     WakeUp(Bytes),
 }
 
-/// Work that gets one share of a shard's time.
+/// A flow of the fair queue: work that shares one portion of a shard's time.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum Flow {
     Account(Id),
@@ -60,7 +60,7 @@ impl Work {
     }
 }
 
-/// Some work, and the rows that were fetched for it.
+/// A work item, and the rows that were fetched for it.
 #[derive(Debug)]
 pub(super) struct Turn {
     pub(super) work: Work,
@@ -72,22 +72,22 @@ pub(super) struct Turn {
 pub(super) struct Queue {
     /// The flows of accounts, and all others. Each side gets half of the time, so many accounts do not crowd out the rest.
     ready: [FairQueue<Flow, Work>; 2],
-    /// What each side has cost.
+    /// The time charged to each side.
     spent: [Duration; 2],
-    /// Entities whose handler runs beside the shard.
+    /// Entities whose handler runs detached.
     detached: BTreeSet<Address>,
     /// Entities whose first waiter can run again.
     resumable: VecDeque<Address>,
-    /// Whether the last turn went to one of them.
+    /// Whether the last turn went to a resumable entity.
     has_resumed: bool,
     blocked: BTreeMap<Address, Blocked>,
-    /// Which entity a fetch is for, and what it wants.
+    /// The entity and the rows of each pending fetch, by ticket.
     fetches: BTreeMap<u64, (Address, Want)>,
     /// Work that must wait until the outbox is shorter.
     postponed: Vec<Work>,
-    /// Since when the first of it waits.
+    /// When the oldest of it was postponed.
     postponed_since: Time,
-    /// How much work there is in all places but `postponed`.
+    /// The number of work items, without those in `postponed`.
     count: usize,
 }
 
@@ -98,7 +98,7 @@ struct Blocked {
     /// The waiter whose turn has begun.
     first: Option<Work>,
     waiters: FairQueue<Flow, Work>,
-    /// A message holds up its whole link, so it lets only one other waiter go first.
+    /// A message blocks its whole link, so at most one other waiter goes before it.
     links: VecDeque<Work>,
     was_link_last: bool,
     fetched: FetchedRows,
@@ -129,7 +129,6 @@ pub(super) enum Next {
 }
 
 impl Queue {
-    /// How much waits.
     pub(super) fn len(&self) -> usize {
         self.count
     }
@@ -140,7 +139,7 @@ impl Queue {
         self.ready[flow.side()].push(flow, work);
     }
 
-    /// Whether a request may wait. Above `max` there is as much room again for those that have not filled the queue.
+    /// Whether a request may be queued. Between `max` and twice that, only if its caller and entity have little queued.
     pub(super) fn has_room_for(&self, request: &Request, max: usize) -> bool {
         let own = || {
             let flow = Flow::of(request);
@@ -157,7 +156,7 @@ impl Queue {
         }
     }
 
-    /// A blocked entity waits for its detached run.
+    /// Notes that a blocked entity waits for its detached run.
     pub(super) fn detached(&mut self, address: &Address) {
         self.detached.insert(address.clone());
         self.blocked.get_mut(address).expect("it was blocked").is_slow = true;
@@ -168,7 +167,7 @@ impl Queue {
         self.blocked.get(address).is_some_and(|it| it.is_slow)
     }
 
-    /// A detached run has ended, and has taken so long.
+    /// Makes an entity resumable after its detached run, and charges the time of that run.
     pub(super) fn reattached(&mut self, address: Address, committed: u64, took: Duration) {
         self.detached.remove(&address);
         let blocked = self.blocked.get_mut(&address).expect("blocked until its run ends");
@@ -188,7 +187,7 @@ impl Queue {
         self.postponed.push(work);
     }
 
-    /// Puts what was postponed back in line.
+    /// Requeues the postponed work.
     pub(super) fn resume_postponed(&mut self) {
         for work in std::mem::take(&mut self.postponed) {
             self.push(work);
@@ -199,7 +198,7 @@ impl Queue {
         !self.postponed.is_empty()
     }
 
-    /// Since when some work waits until the outbox is shorter.
+    /// When the oldest postponed work was postponed.
     pub(super) fn postponed_since(&self) -> Option<Time> {
         self.has_postponed().then_some(self.postponed_since)
     }
@@ -216,7 +215,7 @@ impl Queue {
     fn pop_ready(&mut self) -> Option<Work> {
         let side =
             (0..2).filter(|it| !self.ready[*it].is_empty()).min_by_key(|it| self.spent[*it])?;
-        // An idle side saves nothing up.
+        // An idle side accumulates no credit.
         self.spent[1 - side] = self.spent[1 - side].max(self.spent[side]);
         self.spent[side] += ITEM_COST;
         Some(self.ready[side].pop(|_| true)?.1)
@@ -225,7 +224,7 @@ impl Queue {
     /// Takes the next work, if any can run.
     pub(super) fn next(&mut self) -> Option<Next> {
         probe::bound!("entities without a wake-up", self.orphans(), 0u64);
-        // The two take turns, or a long line behind one entity would hold up all others.
+        // Resumed and new work alternate, or a long queue behind one entity would starve all others.
         self.has_resumed = !self.resumable.is_empty() && (!self.has_resumed || !self.has_ready());
         if self.has_resumed
             && let Some(address) = self.resumable.pop_front()
@@ -241,7 +240,7 @@ impl Queue {
         Some(Next::Ready(work))
     }
 
-    /// How many entities wait for a row that is not on its way.
+    /// The number of entities that wait for a row although no fetch is pending.
     fn orphans(&self) -> u64 {
         let is_awaited = |it: &Address| {
             self.fetches.values().any(|(address, _)| address == it)
@@ -251,11 +250,7 @@ impl Queue {
         self.blocked.keys().filter(|it| !is_awaited(it)).count() as u64
     }
 
-    /// Puts work in line behind what already waits for a row of this entity, if something does.
-    ///
-    /// # Errors
-    ///
-    /// Gives the work back when nothing does.
+    /// Queues work behind the waiters of an entity. Returns the work as the error if the entity is not blocked.
     pub(super) fn wait_behind(&mut self, address: &Address, work: Work) -> Result<(), Work> {
         let Some(blocked) = self.blocked.get_mut(address) else { return Err(work) };
         if matches!(work, Work::Link(_)) {
@@ -267,7 +262,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Puts work into the line of its entity at once.
+    /// Adds work directly to the queue of its entity.
     pub(super) fn push_to(&mut self, address: &Address, work: Work, committed: u64) {
         if let Err(work) = self.wait_behind(address, work) {
             self.block(address, Turn { work, fetched: BTreeMap::new() }, committed);
@@ -284,15 +279,15 @@ impl Queue {
         self.count += 1;
     }
 
-    /// What a blocked entity waits for is fetched under `ticket`.
+    /// Notes that the rows for a blocked entity are being fetched under `ticket`.
     pub(super) fn fetching(&mut self, ticket: u64, address: &Address, want: Want) {
         self.fetches.insert(ticket, (address.clone(), want));
     }
 
-    /// The first waiter of an entity has run. The next one can, if there is one.
+    /// Ends the turn of an entity's first waiter, so that the next one can run.
     pub(super) fn unblock(&mut self, address: &Address, committed: u64) {
         let blocked = self.blocked.get_mut(address).expect("resumable entities are blocked");
-        // Or the overlay would grow for as long as the entity has waiters.
+        // Otherwise the overlay would grow for as long as the entity has waiters.
         blocked.since = committed;
         if blocked.waiters.is_empty() && blocked.links.is_empty() {
             self.blocked.remove(address);
@@ -301,7 +296,7 @@ impl Queue {
         }
     }
 
-    /// Rows have been fetched.
+    /// Gives fetched rows to the waiter that needs them.
     pub(super) fn fetched(&mut self, ticket: u64, rows: Fetched) {
         let Some((address, want)) = self.fetches.remove(&ticket) else { return };
         let blocked = self.blocked.get_mut(&address).expect("blocked until its fetch ends");
@@ -309,7 +304,7 @@ impl Queue {
         self.resumable.push_back(address);
     }
 
-    /// The last record that every fetch under way has seen.
+    /// The last record that every pending fetch has seen.
     pub(super) fn seen_by_all(&self) -> Option<u64> {
         // A detached run has a copy of its uncommitted rows.
         let fetching = self
@@ -329,7 +324,7 @@ impl Queue {
         self.blocked.contains_key(address)
     }
 
-    /// Takes everything out.
+    /// Removes and returns all work.
     pub(super) fn drain(&mut self) -> Vec<Work> {
         let blocked = std::mem::take(&mut self.blocked);
         let waiters = blocked.into_values().flat_map(|mut it| std::iter::from_fn(move || it.pop()));

@@ -16,9 +16,8 @@ use crate::request::{Request, Verb};
 use crate::slots::{Directory, ShardId, Slot};
 use crate::storage;
 
-/// The rows of a shard at one moment.
+/// A snapshot of a replica's rows, on which queries can run.
 pub struct Replica<'a> {
-    /// Which shard.
     pub shard: ShardId,
     /// Its rows, by the keys of [`storage`].
     pub rows: &'a dyn State,
@@ -26,7 +25,7 @@ pub struct Replica<'a> {
     pub directory: &'a Directory,
     /// The registered kinds.
     pub registry: &'a Registry,
-    /// What layouts may be written.
+    /// The finalized release, whose layouts may be written.
     pub release: Release,
     /// The time that queries see.
     pub now: Time,
@@ -39,7 +38,7 @@ pub struct Replica<'a> {
     pub monitor: Option<&'a dyn Monitor>,
 }
 
-/// Rows that note whether their reader looks at the time.
+/// A row source that records whether the query reads the time.
 struct Timed<'a>(DurableRows<'a>, Cell<bool>, &'a dyn Fn() -> bool);
 
 impl State for Timed<'_> {
@@ -61,8 +60,8 @@ impl State for Timed<'_> {
 }
 
 impl Replica<'_> {
-    /// Answers a query. None if it takes the leader: the entity is ephemeral or quarantined, has a journal or is not the
-    /// shard's, or the query fails, is slow or has a long answer.
+    /// Answers a query. None if it needs the leader: the entity is ephemeral or quarantined, has a journal or belongs
+    /// to another shard, or the query fails, is slow or has a long answer.
     pub fn ask(&self, request: &Request) -> Option<Outcome> {
         let Self { shard, rows, registry, release, now, monitor, .. } = *self;
         let Request { to, caller, verb, tag, body, .. } = request;
@@ -110,7 +109,7 @@ impl Replica<'_> {
         earlier.all(|it| at(it).as_ref() == Some(&outcome)).then_some(outcome)
     }
 
-    /// Whether the rows of a slot are whole, and the shard's own. The directory may be ahead of them, or behind.
+    /// Whether the shard owns a slot and has all its rows. The directory may be ahead of the rows, or behind.
     fn has(&self, slot: Slot) -> Option<bool> {
         let Read::Ready(row) = self.rows.get(&storage::slots()) else { return None };
         let Some(row) = row else { return Some(self.shard.0 < self.directory.founded()) };

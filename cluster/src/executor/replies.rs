@@ -1,9 +1,8 @@
-//! Idempotency of commands that nodes name, numbered per sender: their replies.
+//! Deduplication of internal commands, which each sender numbers.
 //!
-//! All of them are in memory, so that a command is looked up without reading anything. They are kept
-//! until the sender says that it knows them, or until no repeat could be executed any more. How far
-//! a sender has acknowledged is stored with the removals: a repeat that was long on its way must not
-//! be taken for new by the next activation.
+//! All their replies are in memory, so a lookup reads no rows. A reply is kept until its sender acknowledges it, or
+//! until a repeat would be too old to be executed. Each sender's acknowledged number is stored with the removals, so
+//! that the next activation does not take a delayed repeat for a new command.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -24,18 +23,18 @@ pub(super) struct Replies {
     senders: BTreeMap<u64, Sender>,
     /// When each reply was made, oldest first.
     by_age: VecDeque<(Time, u64, u64)>,
-    /// How many replies of each row may still be asked for.
+    /// The number of replies in each row that may still be requested.
     rows: BTreeMap<Time, usize>,
     /// Senders that acknowledged more than is stored.
     acknowledged: BTreeSet<u64>,
-    /// Rows without replies that are needed, to be removed by the next record.
+    /// Rows whose replies are all obsolete, to be removed by the next record.
     removals: Vec<Bytes>,
 }
 
 #[derive(Debug, Default)]
 struct Sender {
     acknowledged: u64,
-    /// When it was last heard of, by the clock of the shard.
+    /// Time of its last command, by the clock of the shard.
     heard: Time,
     /// Replies from number `acknowledged + 1` on.
     replies: VecDeque<Option<Kept>>,
@@ -50,7 +49,7 @@ struct Kept {
 /// Where a reply is kept.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Storage {
-    /// In the row that is named after this time.
+    /// In the row whose key is this time.
     Row(Time),
     Memory,
     /// In memory, until its volatile entity is saved.
@@ -103,14 +102,14 @@ impl Replies {
         sender.replies.get(usize::try_from(index).ok()?)
     }
 
-    /// The reply to a later command of a sender than this one: for a mutant.
+    /// The reply to a later command of the same sender. Only a mutant uses it.
     fn highest(&self, sender: u64, number: u64) -> Option<Outcome> {
         let kept = self.senders.get(&sender)?;
         let later = usize::try_from(number.checked_sub(kept.acknowledged)?).ok()?;
         kept.replies.iter().skip(later).flatten().last().map(|it| it.outcome.clone())
     }
 
-    /// Keeps a reply, and remembers which row it stands in, if it is stored.
+    /// Caches a reply, and remembers where it is stored.
     pub(super) fn keep(&mut self, reply: Reply, storage: Storage) {
         let Reply { sender, number, at, outcome } = reply;
         let kept = self.senders.entry(sender).or_default();
@@ -140,7 +139,7 @@ impl Replies {
         replies
     }
 
-    /// The sender knows the answers of all numbers up to `number`.
+    /// Drops the replies up to `number`, which the sender has received.
     pub(super) fn acknowledge(&mut self, sender: u64, number: u64, now: Time) {
         if number == 0 {
             return;
@@ -159,7 +158,7 @@ impl Replies {
         }
     }
 
-    /// A reply is not needed any more. Its row goes with the last one in it.
+    /// Drops a reply. Its row is removed with the last reply in it.
     fn release(&mut self, kept: &Kept) {
         let Storage::Row(row) = kept.storage else { return };
         let Entry::Occupied(mut needed) = self.rows.entry(row) else { return };
@@ -170,11 +169,11 @@ impl Replies {
         }
     }
 
-    /// Forgets replies whose commands could not be executed again anyway, and senders that have been
-    /// silent as long.
+    /// Drops the replies whose commands are too old to be executed again, and the senders that have been silent as
+    /// long.
     ///
-    /// Returns whether something was forgotten. Then the shard's time must not be before `now` any
-    /// more: what was too old by one clock must not be young again by another.
+    /// Returns whether anything was dropped. The shard's time must then advance to `now`, so that an expired command
+    /// cannot become valid again under another clock.
     #[must_use]
     pub(super) fn expire(&mut self, now: Time) -> bool {
         let mut has_expired = false;
@@ -209,7 +208,7 @@ impl Replies {
         self.removals.len()
     }
 
-    /// Rows to be removed by the next record, at most `limit`, and how far senders have acknowledged.
+    /// The writes for the next record: at most `limit` removals, and the acknowledged numbers of senders.
     pub(super) fn take_removals(&mut self, limit: usize) -> Vec<Write> {
         let count = limit.min(self.removals.len());
         let removed = self.removals.drain(..count).map(|key| Write { key, value: None });
@@ -222,7 +221,7 @@ impl Replies {
         writes
     }
 
-    /// How far a sender had acknowledged when the shard was taken over. Comes before its replies.
+    /// Loads a sender's acknowledged number at takeover, before its replies.
     pub(super) fn load_acknowledged(&mut self, sender: u64, row: &[u8], now: Time) {
         let acknowledged = u64::from_bytes(row).expect("written by `take_removals`");
         let kept = self.senders.entry(sender).or_default();
@@ -231,7 +230,7 @@ impl Replies {
         self.by_age.push_back((now, sender, acknowledged));
     }
 
-    /// Replies that were stored when the shard was taken over.
+    /// Loads a row of replies at takeover.
     pub(super) fn load(&mut self, row: Time, replies: &Bytes) {
         let replies = Reply::all_of(replies).expect("written by the executor");
         let is_needed = |it: &Reply| {
@@ -246,7 +245,7 @@ impl Replies {
         }
     }
 
-    /// After loading: oldest first.
+    /// Sorts the replies by age after loading, oldest first.
     pub(super) fn sort_by_age(&mut self) {
         self.by_age.make_contiguous().sort_unstable();
     }

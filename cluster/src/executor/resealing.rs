@@ -29,12 +29,12 @@ const STEP_READS_MAX: usize = 32;
 /// Most rows with credentials in one step.
 const STEP_ROWS_MAX: usize = 100;
 
-/// How far the pass of this activation is.
+/// Progress of this activation's resealing pass.
 #[derive(Debug, Default)]
 pub(super) struct Resealing {
     /// The row of [`Class::SealedUnder`].
     pub(super) mark: Option<Bytes>,
-    /// The key at which the pass goes on.
+    /// The key at which the pass resumes.
     from: Vec<u8>,
     pub(super) is_done: bool,
     /// The key of the first row with a locked credential.
@@ -44,7 +44,7 @@ pub(super) struct Resealing {
 /// Rows that may hold credentials.
 struct Page {
     rows: Vec<(Bytes, Bytes)>,
-    /// Where to go on; none at the end of the shard.
+    /// The key at which to resume; none at the end of the shard.
     next: Option<Vec<u8>>,
 }
 
@@ -182,7 +182,7 @@ impl Executor {
             if from >= to {
                 return Ok(Page { rows, next: None });
             }
-            // Only committed rows say where to go on: an uncommitted one may lie behind rows that were not read.
+            // Only committed rows determine where to resume: an uncommitted one may come after rows that were not read.
             let (order, limit) = (Order::Up, READ_ROWS);
             let range = Range { from: from.clone(), to: to.clone(), order, limit };
             let committed = match fetched.get(&Want::Rows(range.clone())) {
@@ -218,7 +218,7 @@ impl Executor {
         Ok(Page { rows, next: Some(from) })
     }
 
-    /// None if the row of a key is wanted; otherwise the first key behind it whose row may be.
+    /// None if the row of a key is wanted; otherwise the next key whose row may be.
     fn skip_from(&self, key: &[u8], class: Option<Class>) -> Option<Vec<u8>> {
         let (slot, kind) = <(u16, u16)>::from_bytes(&key[..4]).expect("every key has both");
         let family = self.setup.registry.kind(kind).filter(|it| it.has_credentials());

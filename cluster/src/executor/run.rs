@@ -14,36 +14,36 @@ use crate::ledger::Ledger;
 use crate::request::Failure;
 use crate::storage;
 
-/// A command to be run: where it comes from no longer matters.
+/// A command to run, whether it came from a request, a message or a timer.
 pub(super) struct Run<'a> {
     pub(super) to: &'a Address,
     pub(super) place: Place,
     pub(super) caller: &'a Caller,
     pub(super) command: u16,
     pub(super) body: &'a [u8],
-    /// What runs it must be later than this.
+    /// The handler's time must be later than this.
     pub(super) after: Time,
 }
 
-/// How a command ran.
+/// The result of executing a command.
 #[expect(clippy::large_enum_variant, reason = "nearly every command replies")]
 pub(super) enum Executed {
-    /// Its handler replied: all this is to be accepted, or dropped as if nothing had been.
+    /// The handler replied. The caller either accepts all of its effects or drops them all.
     Replied { reply: Bytes, time: Time, effects: Effects, changed: Option<Changed> },
     /// Its handler refused.
     Refused { refusal: Bytes, time: Time },
     /// Its handler panicked with this text.
     Panicked(String),
-    /// No handler spoke.
+    /// It failed without a reply or refusal from the handler.
     Failed(Failure),
-    /// It needs what is not in memory.
+    /// It needs rows that are not in memory.
     Miss(Want),
-    /// It runs beside the shard, or waits for a journal.
+    /// It runs detached, or waits for a journal.
     Detached,
 }
 
 impl Executor {
-    /// Runs a command, and changes nothing yet.
+    /// Runs a command, without applying its effects.
     pub(super) fn execute(
         &mut self,
         ledger: &dyn Ledger,
@@ -72,7 +72,7 @@ impl Executor {
         match handled {
             Ran::Done { outcome: Outcome::Reply(reply), changed } => {
                 self.quarantines.panics.remove(command.to);
-                // A wake-up that sets one in its own place adds none.
+                // A wake-up that sets one successor does not raise the count.
                 let own = usize::from(matches!(command.caller, Caller::Itself));
                 let added = effects.wake_ups.len().saturating_sub(own);
                 let due = self.due.len() - self.mailboxes.count() + self.quarantines.parked_timers;
@@ -96,8 +96,8 @@ impl Executor {
         }
     }
 
-    /// Most wake-ups that may wait. A wake-up that sets itself again, and a message, must not wait
-    /// for others to go away: all of them might.
+    /// The limit of pending wake-ups for a caller. It is higher for messages and wake-ups: if all of them waited for
+    /// the count to drop, they would deadlock.
     fn wake_ups_max(&self, caller: &Caller) -> usize {
         let max = self.setup.knobs.wake_ups_max;
         match caller {
@@ -106,7 +106,7 @@ impl Executor {
         }
     }
 
-    /// Lets an entity that was brought in handle a command, or answer a query, with what it may see.
+    /// Runs a command or query on a loaded entity, with the scope of its transaction.
     pub(super) fn with_entity<T>(
         &mut self,
         ledger: &dyn Ledger,
@@ -138,7 +138,7 @@ impl Executor {
         work(&*resident.live, &scope)
     }
 
-    /// Brings an entity into memory, for a handler that may run.
+    /// Loads an entity into memory, for a handler that may run.
     pub(super) fn bring_in(
         &mut self,
         ledger: &dyn Ledger,
@@ -174,7 +174,7 @@ impl Executor {
         activated.map_err(Missing::Failure)
     }
 
-    /// Keeps an entity with this head in memory.
+    /// Decodes a head, and adds the entity to the cache.
     pub(super) fn activate(
         &mut self,
         place: Place,
@@ -193,7 +193,7 @@ impl Executor {
     }
 }
 
-/// What an entity wants, with keys of the shard.
+/// Converts a request for rows from the entity's keys to the shard's.
 pub(super) fn absolute(address: &Address, want: Want) -> Want {
     let prefix = storage::entity_prefix(address);
     match want {

@@ -42,7 +42,7 @@ const TICKET_BITS: u32 = 32;
 pub struct Executor {
     pub(super) setup: Setup,
     pub(super) phase: Phase,
-    /// The moment of the step, by the clock of the node.
+    /// The time of the current step, by the node's clock.
     pub(super) now: Time,
     /// Hybrid logical time of the last command.
     pub(super) time: Time,
@@ -65,18 +65,19 @@ pub struct Executor {
     pub(super) outbox: Outbox,
     pub(super) inbox: Inbox,
     pub(super) mailboxes: Mailboxes,
-    /// How many messages that send some may still be handled though the outbox is full.
+    /// How many more messages may send messages of their own although the outbox is full.
     pub(super) let_through: usize,
-    /// Whether postponed work waits for fewer wake-ups, or for a release. It is tried again after a pause: at once, it would keep the shard busy.
+    /// Whether postponed work waits for fewer wake-ups, or for a release. It is retried after a pause, to avoid a busy
+    /// loop.
     pub(super) is_backing_off: bool,
     /// When a message first needed a later release. A new leader may meet old messages before it hears of that release.
     pub(super) release_missed_at: Option<Time>,
     pub(super) wake_ups: BTreeMap<(Time, Bytes), WakeUp>,
     /// Whether wake-ups wait although they are due.
     pub(super) holds_wake_ups: bool,
-    /// Wake-ups that are due and stand in line, and the first message of each mailbox.
+    /// Due wake-ups that are in the work queue, and the first message of each mailbox.
     pub(super) due: BTreeMap<Bytes, WakeUp>,
-    /// Those that an operator has discarded while they stood in line. They are dropped at their turn.
+    /// Due wake-ups that an operator discarded while they were queued. They are dropped at their turn.
     pub(super) discarded: BTreeSet<Bytes>,
     pub(super) quarantines: Quarantines,
     pub(super) counters: Counters,
@@ -95,13 +96,13 @@ pub struct Executor {
 /// Phase of an activation.
 #[derive(Debug)]
 pub(super) enum Phase {
-    /// Nothing yet.
+    /// No step has run yet.
     New,
     /// It has asked to take the shard over.
     Claiming,
-    /// It reads what has to be in memory.
+    /// It loads the state that has to be in memory.
     Loading,
-    /// It has read that, and asks whether no other activation has begun meanwhile.
+    /// It waits for a barrier to confirm that no other activation has begun during loading.
     Confirming {
         /// Ticket of the confirming barrier.
         ticket: u64,
@@ -159,7 +160,7 @@ impl Executor {
         }
     }
 
-    /// Has all runs of handlers watched. Call it before the first step.
+    /// Sets the monitor that observes all runs of handlers. Call it before the first step.
     pub fn set_monitor(&mut self, monitor: Option<Arc<dyn Monitor>>) {
         self.monitor = monitor;
     }
@@ -202,13 +203,13 @@ impl Executor {
         }
     }
 
-    /// From now on, takes only such commands. Messages and wake-ups are handled all the same: they
-    /// follow from what was taken before.
+    /// Sets which commands are admitted. Messages and wake-ups are always handled: they follow from commands that were
+    /// already accepted.
     pub fn admit_only(&mut self, admission: Admission) {
         self.admission = admission;
     }
 
-    /// Has wake-ups wait as if the shard were down, or lets them run again.
+    /// Suspends or resumes wake-ups. Suspended ones wait as if the shard were down.
     pub fn hold_wake_ups(&mut self, are_held: bool) {
         self.holds_wake_ups = are_held;
     }
@@ -218,18 +219,17 @@ impl Executor {
         self.journals.is_winding_down = true;
     }
 
-    /// Sets the moment at which the next inputs arrive. Otherwise it is that of the last step.
+    /// Sets the arrival time of the next inputs. The default is the time of the last step.
     pub fn set_now(&mut self, now: Time) {
         self.now = now;
     }
 
-    /// Takes out what is to leave.
+    /// Takes the next output.
     pub fn output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// Goes on as far as it can at the moment `now`, which may stand still or jump back: time within
-    /// the shard rises all the same.
+    /// Does the work that is possible at `now`. The clock may stall or jump back; the shard's own time still rises.
     pub fn step(&mut self, ledger: &mut dyn Ledger, now: Time) {
         self.now = now;
         if let Phase::New = self.phase {
@@ -296,8 +296,8 @@ impl Executor {
         }
     }
 
-    /// When to step again even if nothing comes in: a wake-up is due, an envelope has to be sent
-    /// again, a message is let through a full outbox, a split or a journal goes on, or a suspension ends.
+    /// When to step again even without input: a wake-up is due, an envelope has to be resent, a message is let through
+    /// a full outbox, a split or a journal continues, or a suspension ends.
     pub fn next_step(&self) -> Option<Time> {
         let wake_up = self.wake_ups.keys().next().filter(|_| !self.holds_wake_ups).map(|it| it.0);
         let (resend, postponed) = (self.outbox.next_resend(), self.postponed_until());
@@ -322,13 +322,13 @@ impl Executor {
         matches!(self.phase, Phase::Serving)
     }
 
-    /// The shard's time, by which the age of commands is judged. A sender whose clock is behind gives its
-    /// commands this birth: a clock that jumped ahead once must not shut all senders out.
+    /// The shard's time, against which the age of commands is checked. A sender whose clock is behind uses it as the
+    /// `birth` of its commands, so that one forward jump of a clock does not lock all senders out.
     pub fn time(&self) -> Time {
         self.time.max(self.now)
     }
 
-    /// How it is doing.
+    /// The current status and counters.
     pub fn status(&self) -> Status {
         Status {
             shard: self.setup.shard,
@@ -361,7 +361,7 @@ impl Executor {
             return;
         }
         match completion {
-            // The answer to an older claim came first: this one is over before it began.
+            // The completion of an older claim arrived first, and this activation was superseded.
             Completion::Claimed { .. } if !matches!(self.phase, Phase::Claiming) => self.end(None),
             Completion::Claimed { activation, time } => {
                 self.activation = activation;
@@ -417,10 +417,10 @@ impl Executor {
         }
     }
 
-    /// An envelope has arrived: it is kept if it is the next one of its link.
+    /// Receives an envelope, and buffers it if it is within the window of its link.
     fn arrive(&mut self, bytes: &[u8]) {
-        // What is damaged or of another incarnation is not acknowledged: its sender sends it again, if there
-        // still is one.
+        // A corrupt envelope, or one of another incarnation, is not acknowledged. Its sender resends it, if it still
+        // exists.
         let Ok(envelope) = Envelope::open(bytes) else { return };
         let is_ours = envelope.incarnation == self.setup.incarnation && envelope.messages() > 0;
         if !is_ours || !self.is_serving() || probe::buggify!(EnvelopeDropped) {
@@ -439,7 +439,7 @@ impl Executor {
         }
     }
 
-    /// Puts wake-ups in line that are due.
+    /// Enqueues the wake-ups that are due.
     fn wake(&mut self) {
         while let Some(first) = self.wake_ups.first_entry() {
             if first.key().0 > self.now || self.holds_wake_ups {

@@ -24,15 +24,15 @@ const WAKE_UP_DELAY_MAX: Duration = Duration::from_mins(1);
 #[derive(Debug, Default)]
 pub(super) struct Spans {
     count: u64,
-    /// Of the work whose handler runs.
+    /// The span of the running handler.
     current: Option<Span>,
-    /// Of handled work; with the time of its handling, unless it is a query.
+    /// The spans of handled work, with the time of its handling unless it is a query.
     open: BTreeMap<(Awaited, u64), (Span, Option<Time>)>,
     ended: Vec<Span>,
     wake_ups: BTreeMap<Bytes, Trace>,
 }
 
-/// What ends a span.
+/// The event that ends a span.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Awaited {
     /// The commit of the record with this sequence number.
@@ -47,7 +47,7 @@ impl Spans {
         self.current.as_ref().map(|it| it.context).filter(|it| it.is_sampled())
     }
 
-    /// The running message cannot be delivered.
+    /// Marks the current span as that of an undeliverable message.
     pub(super) fn give_up(&mut self, code: &str, is_returned: bool) {
         match &mut self.current {
             Some(span) if is_returned => span.text("roost.refusal", code),
@@ -56,7 +56,7 @@ impl Spans {
         }
     }
 
-    /// A message has gone to a mailbox. Its span is that of its turn there.
+    /// Saves the trace of a message that has moved to a mailbox. Its span begins at its turn there.
     pub(super) fn put_off(&mut self, key: &Bytes, trace: Option<Trace>) {
         self.current = None;
         if self.wake_ups.len() < HELD_MAX {
@@ -64,7 +64,7 @@ impl Spans {
         }
     }
 
-    /// The running handler has set a wake-up.
+    /// Lets a wake-up continue the trace of the handler that sets it.
     pub(super) fn set_wake_up(&mut self, key: &Bytes, delay: Duration) {
         if delay <= WAKE_UP_DELAY_MAX && self.wake_ups.len() < HELD_MAX {
             self.wake_ups.extend(self.context().map(|it| (key.clone(), it)));
@@ -128,7 +128,7 @@ impl Executor {
         span_id(self.setup.chance, self.spans.count)
     }
 
-    /// An attempt is over. If the work is not handled yet, its next attempt begins another span.
+    /// Ends an attempt. If the work is not handled yet, its next attempt begins another span.
     pub(super) fn end_attempt(&mut self, work: &Work, is_handled: bool) {
         if let (Work::WakeUp(key), true) = (work, is_handled) {
             self.spans.wake_ups.remove(key);
@@ -182,7 +182,7 @@ impl Executor {
         }
     }
 
-    /// Ends a span; that of a command with a child for the time in which it has waited for a quorum.
+    /// Ends a span. The span of a command gets a child for the wait for a quorum.
     fn end_span(&mut self, mut span: Span, handled: Option<Time>) {
         span.end = self.now.max(handled.unwrap_or(span.start));
         if let Some(handled) = handled {

@@ -6,8 +6,8 @@
 //! 3. The parent forwards messages for these slots, and removes their rows.
 //! 4. Each other shard learns of the split from the meta group, and [switches](super::control) to the child.
 //!
-//! All of it is records and envelopes, so it works on every ledger, and a backup cuts through it like through anything
-//! else. What is copied so far is known in memory only: the next activation of the parent begins again.
+//! A split uses only records and envelopes, so it works on every ledger and needs no special handling in backups. The
+//! progress of the copy is in memory only: the next activation of the parent starts over.
 
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -33,13 +33,13 @@ use crate::record::Write;
 use crate::slots::{Directory, META, SLOTS, ShardId, Slot};
 use crate::storage;
 
-/// Longest pause behind a page.
+/// Longest pause after a page.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Pause after the engine has reported back-pressure.
 const PRESSURE_PAUSE: Duration = Duration::from_millis(200);
 
-/// What a shard stores of splits.
+/// The stored state of a shard's splits.
 #[data]
 #[derive(Default)]
 pub(crate) struct Routing {
@@ -51,11 +51,11 @@ pub(crate) struct Routing {
     pub(crate) has_leftovers: bool,
 }
 
-/// What an activation knows of splits.
+/// The in-memory state of a shard's splits.
 pub(super) struct Splits {
     pub(super) routing: Routing,
     pub(super) copied_bytes: u64,
-    /// The links that are out of line, by their senders.
+    /// The blocked links, by their senders.
     pub(super) waiting: BTreeMap<ShardId, Awaited>,
     /// The directory of the meta group, and the shard that is being split.
     known: Arc<Directory>,
@@ -63,7 +63,7 @@ pub(super) struct Splits {
     walk: Option<(Purpose, Walk)>,
     /// Number of the envelope with which the copy under way has begun.
     first_envelope: u64,
-    /// When the walk may read its next page.
+    /// When the scan may read its next page.
     reads_at: Time,
     is_cleared: bool,
     /// Whether the copy has come so close to its end that volatile entities are saved.
@@ -72,7 +72,7 @@ pub(super) struct Splits {
     pub(super) progressed_at: Time,
     /// When closing has timed out, until it may begin again.
     timed_out_at: Option<Time>,
-    /// The bytes that the child lacked when the copy last looked.
+    /// The bytes that the child lacked at the last check.
     lag_bytes: usize,
     /// The first envelope that the child has not acknowledged, and since when.
     awaited: (u64, Time),
@@ -80,14 +80,14 @@ pub(super) struct Splits {
     have_slots_changed: bool,
 }
 
-/// What rows are scanned for.
+/// The purpose of a scan of rows.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Purpose {
-    /// They are sent to the child.
+    /// Sends the rows to the child.
     Copy,
-    /// They are of an earlier copy, and removed.
+    /// Removes the rows of an earlier copy.
     Clear,
-    /// They were handed over, and are removed.
+    /// Removes the rows that were handed over.
     Sweep,
 }
 
@@ -140,7 +140,7 @@ impl Splits {
             && self.walk.as_ref().is_some_and(|it| it.1.bytes() > SPLIT_WINDOW * SPLIT_STEP_BYTES)
     }
 
-    /// Whether large commands wait for the child. They would otherwise put off the handover for ever.
+    /// Whether large commands wait for the child. They could otherwise delay the handover for ever.
     pub(super) fn is_draining(&self) -> bool {
         self.is_closing && self.lag_bytes > HANDOVER_BYTES_MAX
     }
@@ -149,7 +149,7 @@ impl Splits {
         self.walk.as_ref().is_some_and(|(_, it)| it.awaits(ticket))
     }
 
-    /// Until when the walk pauses.
+    /// The end of the scan's pause.
     pub(super) fn paused_until(&self, now: Time) -> Option<Time> {
         // A clock that was set back ends the pause.
         let is_paused = now < self.reads_at && self.reads_at <= now + PAUSE_MAX;
@@ -172,7 +172,7 @@ impl Executor {
         self.splits.have_slots_changed
     }
 
-    /// Whether the entities with this encoded key are the shard's.
+    /// Whether this shard owns the entities with this encoded key.
     pub(super) fn has_key(&self, key: &[u8]) -> bool {
         self.setup.directory.shard_of(key) == self.setup.shard
     }
@@ -182,7 +182,7 @@ impl Executor {
         self.setup.shard != META && self.setup.shard.0 >= self.setup.directory.count()
     }
 
-    /// After loading: routes by the splits that were stored, and drops what was loaded of other slots than its own.
+    /// After loading: routes by the stored splits, and drops the loaded state of slots that the shard does not own.
     pub(super) fn route_as_stored(&mut self) {
         if self.setup.shard == META {
             return;
@@ -218,14 +218,14 @@ impl Executor {
         self.batch.commands += 1;
     }
 
-    /// Stores the slots that the shard has now, and has the activation end.
+    /// Stores the shard's new slots, and ends the activation.
     pub(super) fn change_slots(&mut self) {
         let slots = self.setup.directory.range(self.setup.shard);
         self.batch.write(storage::slots(), Some((slots.start, slots.end).to_bytes().into()));
         self.splits.have_slots_changed = true;
     }
 
-    /// Has all copied rows removed. Returns whether they are.
+    /// Starts or continues the removal of all copied rows. Returns whether it is complete.
     pub(super) fn clear(&mut self) -> bool {
         if self.splits.walk.is_none() && !self.splits.is_cleared {
             self.begin_walk(Purpose::Clear, &(0..SLOTS));
@@ -233,7 +233,7 @@ impl Executor {
         take(&mut self.splits.is_cleared)
     }
 
-    /// Takes the next step of whatever splits ask of this shard. Returns whether it has added to the open record.
+    /// Takes the next step of any split that involves this shard. Returns whether it has added to the open record.
     pub(super) fn advance_splits(&mut self, ledger: &mut dyn Ledger) -> bool {
         if self.setup.shard == META || !self.has_room() || self.journals.is_winding_down {
             return false;
@@ -362,7 +362,7 @@ impl Executor {
         self.send_control(child, &Control::Rows(rows.into_iter().map(row).collect()));
     }
 
-    /// Hands the slots over in the open record, unless the shard has too much to do on its link to itself.
+    /// Hands the slots over in the open record, unless the backlog on the shard's link to itself is too large.
     fn hand_over(&mut self, child: ShardId, walk: &mut Walk) -> bool {
         let own = self.setup.shard;
         if self.outbox.backlog(own).1 > HANDOVER_BYTES_MAX {

@@ -1,4 +1,4 @@
-//! Layouts of what the executor itself keeps.
+//! Stored layouts of the executor's own rows.
 
 use bytes::Bytes;
 use entity::registry::Outcome;
@@ -10,15 +10,15 @@ use crate::envelope::Refused;
 /// A wake-up, or a message in a [mailbox](super::mailboxes).
 #[data(version = 2, previous = WakeUpV1)]
 pub(super) struct WakeUp {
-    /// Who wants to be woken.
+    /// The receiver.
     pub(super) to: Address,
-    /// Which command.
+    /// Tag of the command.
     pub(super) command: u16,
     /// The encoded command.
     pub(super) body: Vec<u8>,
     /// The sender, if it is a message.
     pub(super) from: Option<Address>,
-    /// What that sender gets on a refusal.
+    /// The command that the sender gets on a refusal.
     pub(super) refused: Option<Refused>,
 }
 
@@ -36,11 +36,11 @@ impl From<WakeUpV1> for WakeUp {
     }
 }
 
-/// How far a link has been handled.
+/// The position of an inbound link.
 #[data]
 #[derive(Copy, Default)]
 pub(crate) struct LinkIn {
-    /// Number of the last envelope that was handled to its end.
+    /// Number of the last fully handled envelope.
     pub(crate) handled: u64,
     /// How many messages of the next one were handled.
     pub(crate) messages: u64,
@@ -58,14 +58,14 @@ pub(super) struct Counters {
 #[data(version = 2, release = 5, previous = QuarantinedV1)]
 pub(super) struct Quarantined {
     pub(super) entity: Address,
-    /// When it got its state.
+    /// When it entered its current state.
     pub(super) since: Time,
     /// At most 1,000 bytes.
     pub(super) reason: String,
     pub(super) state: QuarantineState,
 }
 
-/// The states of a quarantine rise in strictness.
+/// The states of a quarantine, in order of rising strictness.
 #[data]
 #[derive(Copy, PartialOrd)]
 pub(super) enum QuarantineState {
@@ -73,7 +73,7 @@ pub(super) enum QuarantineState {
     AnswersQueries,
     /// It runs no handler at all.
     Closed,
-    /// Its code has not returned. That may be its `Default` or an upgrade, so not even a view runs those.
+    /// Its code has crashed or hung. The cause may be its `Default` or an upgrade, so not even inspection runs those.
     Crashed,
     /// It runs all handlers again.
     Released,
@@ -109,7 +109,7 @@ pub(super) fn decode<D: Data>(bytes: &[u8]) -> D {
     D::decode(bytes).expect("the executor's own rows are checked by the ledger")
 }
 
-/// The outcome of a command, kept for repeats.
+/// The outcome of a command with an idempotency key, stored for repeats.
 ///
 /// Every command writes one, so its layout is written by hand: version 1 as two bytes, the time as
 /// eight, a byte that distinguishes a refusal from a reply, a byte for the length of the

@@ -20,20 +20,20 @@ use crate::storage;
 /// Most receivers of an envelope whose heads are fetched ahead.
 const PREFETCHED_MAX: usize = 128;
 
-/// A request that still misses rows so long after its arrival is refused, because all others of its entity wait behind it.
-/// Its fetches have warmed the cache for the next attempt.
+/// A request that still misses rows this long after its arrival is refused, because it blocks all other work of its
+/// entity. Its fetches have warmed the cache for a retry.
 const FETCHING_MAX: Duration = Duration::from_secs(4);
 
-/// But each may make so many fetches, however long it has waited.
+/// Fetches that a request may make before [`FETCHING_MAX`] applies.
 const FETCHES_MIN: usize = 8;
 
 /// How an attempt to handle some work ended.
 pub(super) enum Attempt {
     /// It is handled.
     Done,
-    /// It needs what is not in memory. Nothing happened.
+    /// It needs rows that are not in memory. Nothing happened.
     Miss(Want),
-    /// Its handler runs beside the shard, or it waits for a journal. Nothing has happened yet.
+    /// Its handler runs detached, or it waits for a journal. Nothing has happened yet.
     Detached,
     /// It has to wait until the outbox is shorter. Nothing happened.
     Postpone,
@@ -42,7 +42,7 @@ pub(super) enum Attempt {
 }
 
 impl Executor {
-    /// Handles what waits, as far as there is room.
+    /// Handles queued work, until the open record is full or the step has used up its time.
     pub(super) fn work(&mut self, ledger: &mut dyn Ledger) {
         if self.queue.can_run() {
             self.detaching.begin_step();
@@ -130,7 +130,7 @@ impl Executor {
         self.queue.unblock(address, self.flight.committed);
     }
 
-    /// Has whatever concerns an entity wait behind its detached run.
+    /// Blocks an entity until its detached run ends.
     fn await_run(&mut self, address: &Address, mut turn: Turn) {
         if let Work::Request { begin_by, .. } = &mut turn.work
             && !self.journals.held.contains(address)
@@ -143,7 +143,7 @@ impl Executor {
         self.queue.detached(address);
     }
 
-    /// Fetches what some work needs; whatever concerns the same entity waits behind it.
+    /// Fetches the rows that some work needs, and blocks its entity until they arrive.
     fn block(&mut self, ledger: &mut dyn Ledger, address: &Address, turn: Turn, want: Want) {
         probe::sometimes!(RanAgain);
         let ticket = self.ticket();
@@ -159,7 +159,8 @@ impl Executor {
         self.queue.fetching(ticket, address, want);
     }
 
-    /// A link is handled in order, so each cold receiver would cost it a round trip of its own.
+    /// Prefetches the heads of an envelope's receivers. A link is handled in order, so each cold receiver would
+    /// otherwise cost a round trip.
     fn prefetch_receivers(&self, ledger: &dyn Ledger, from: ShardId) {
         let Some((envelope, first)) = self.inbox.head(from) else { return };
         let messages = (first + 1..=first + PREFETCHED_MAX).map_while(|n| envelope.message(n));
@@ -168,7 +169,7 @@ impl Executor {
         ledger.prefetch(&mut receivers.map(|it| storage::head(&it)));
     }
 
-    /// The entity that some work concerns; the shard's own work concerns an address of its own.
+    /// The entity that a work item addresses. The shard itself has an address too.
     fn concerns(&self, work: &Work) -> Address {
         match work {
             Work::Request { request, .. } => request.to.clone(),

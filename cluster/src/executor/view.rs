@@ -10,7 +10,7 @@ use super::overlay::{Newest, Overlay};
 use crate::ledger::{Fetched, Ledger};
 use crate::storage::{entity_prefix, join, join_range};
 
-/// Rows fetched for a handler that runs again, by what it wanted. Keys are those of the shard.
+/// Rows fetched for a handler that runs again, by request. The keys are the shard's.
 pub(super) type FetchedRows = BTreeMap<Want, Fetched>;
 
 /// Reads the rows of a shard.
@@ -23,7 +23,7 @@ pub(super) struct Reader<'a> {
 /// The source of committed rows.
 pub(super) enum Committed<'a> {
     Ledger(&'a dyn Ledger),
-    /// That of a detached run.
+    /// The row source of a detached run.
     Rows(&'a dyn State),
 }
 
@@ -63,7 +63,7 @@ impl Reader<'_> {
         }
     }
 
-    /// The range to read from the ledger: an uncommitted removal may hide a row, so as many more.
+    /// The range to read from the ledger. Its limit is raised, because each uncommitted removal may hide a row.
     pub(super) fn widened(&self, range: &Range) -> Range {
         let uncommitted =
             if self.overlay.is_empty() { 0 } else { self.overlay.range(range).count() };

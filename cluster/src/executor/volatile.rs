@@ -1,7 +1,8 @@
 //! Volatile entities across the planned end of an activation.
 //!
-//! They are suspended: their work waits, and each is saved in a [journal](super::journals). The next activation that has its
-//! slot restores it, and voids the journal before it serves the entity. So a later crash never brings old values back.
+//! They are suspended: their work waits, and each is saved in a [journal](super::journals). The next activation that
+//! owns an entity's slot restores it, and voids the journal before serving it. So a later crash never brings old values
+//! back.
 
 use std::collections::BTreeSet;
 use std::mem::{replace, take};
@@ -26,7 +27,7 @@ const HEAD: [u8; 1] = [Part::Head as u8];
 /// The volatile entities of a shard.
 #[derive(Default)]
 pub(super) struct Volatile {
-    /// Those that are in memory.
+    /// The volatile entities that are in memory.
     pub(super) live: BTreeSet<Address>,
     pub(super) is_suspended: bool,
     /// See [`Executor::saving_steps`].
@@ -51,7 +52,7 @@ impl Executor {
         self.volatile.steps
     }
 
-    /// Whether nothing is left to save behind the open record.
+    /// Whether nothing is left to save after the open record.
     pub(super) fn has_saved_all(&self) -> bool {
         let is_saving = self.journals.open.values().any(|it| matches!(it.stage, Stage::Saving(_)));
         !self.can_save() || self.volatile.live.is_empty() && !is_saving
@@ -129,7 +130,7 @@ impl Executor {
         true
     }
 
-    /// Adds saved parts to `rows`. Behind the last one it brings the entity into memory.
+    /// Adds saved parts to `rows`. After the last part it loads the entity into memory.
     pub(super) fn restore_parts(
         &mut self,
         of: &Address,

@@ -1,10 +1,11 @@
-//! Answers wait until all that they saw is durable, and no other activation can have begun before they were asked for.
+//! Pending answers. For linearizability, an answer waits until all state that it read is durable, and until the
+//! activation is known to have been current when the request arrived.
 
 use std::collections::VecDeque;
 
 use crate::request::Answer;
 
-/// An answer on its way out.
+/// An answer that is computed but not yet released.
 #[derive(Debug)]
 pub(super) struct Waiting {
     pub(super) ticket: u64,
@@ -14,14 +15,14 @@ pub(super) struct Waiting {
     pub(super) effect: bool,
 }
 
-/// Answers that wait for a record which was handed over after they were asked for, or for a barrier.
+/// Answers that wait for a barrier, or for the commit of a record that was proposed after their request arrived.
 #[derive(Debug, Default)]
 pub(super) struct Answers {
-    /// By the record that must commit first; records rise from front to back.
+    /// By the record that must commit first, in ascending order.
     by_record: VecDeque<(u64, Waiting)>,
     /// The barrier that is under way, and the answers it covers, each with the last record that it saw.
     under_way: Option<(u64, Vec<(u64, Waiting)>)>,
-    /// A barrier proves nothing about what was asked after it began: these wait for the next one.
+    /// Answers for the next barrier. A barrier proves nothing about requests that arrived after it began.
     next_barrier: Vec<(u64, Waiting)>,
 }
 
@@ -38,7 +39,7 @@ impl Answers {
         self.next_barrier.push((sequence, waiting));
     }
 
-    /// What may leave now that `sequence` has committed.
+    /// Takes the answers that the commit of `sequence` releases.
     pub(super) fn committed(&mut self, sequence: u64) -> impl Iterator<Item = Waiting> {
         let count = self.by_record.partition_point(|(record, _)| *record <= sequence);
         self.by_record.drain(..count).map(|(_, waiting)| waiting)
@@ -59,13 +60,13 @@ impl Answers {
         self.under_way.as_ref().is_some_and(|(under_way, _)| *under_way == ticket)
     }
 
-    /// What has waited for the barrier under way, now that it has held: each may leave once the record that it saw
-    /// has committed.
+    /// Takes the answers of the barrier that has just held. Each may be released once the record that it read has
+    /// committed.
     pub(super) fn barrier_held(&mut self) -> Vec<(u64, Waiting)> {
         self.under_way.take().map_or_default(|(_, covered)| covered)
     }
 
-    /// Takes everything out: by record with its number, the others with none.
+    /// Takes all answers, each with the sequence number of the record that it waits for, if any.
     pub(super) fn drain(&mut self) -> Vec<(Option<u64>, Waiting)> {
         let by_record = self.by_record.drain(..).map(|(sequence, it)| (Some(sequence), it));
         let under_way = self.under_way.take().map_or_default(|(_, covered)| covered);

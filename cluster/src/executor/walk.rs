@@ -1,4 +1,4 @@
-//! Scan of key ranges that go on being written: yields every row, and again whenever it has changed.
+//! Scan of key ranges under concurrent writes: yields every row, and again whenever it has changed.
 
 use std::collections::BTreeMap;
 
@@ -64,7 +64,7 @@ impl Walk {
         self.fetch.as_ref().is_some_and(|(it, _)| *it == ticket)
     }
 
-    /// Takes in what was read. A write that was noted meanwhile is at least as new.
+    /// Adds the rows of a fetch. A write that was noted meanwhile is at least as new, and wins.
     pub(super) fn fetched(&mut self, rows: Vec<(Bytes, Bytes)>) {
         let Some((_, range)) = self.fetch.take() else { return };
         let last = rows.last().filter(|_| rows.len() == range.limit);
@@ -76,7 +76,8 @@ impl Walk {
         }
     }
 
-    /// Takes out rows, about `bytes_max` of them. Those that may still be read stay: the read could be older.
+    /// Takes about `bytes_max` of rows. Rows that the scan may still read stay, because that read could return an older
+    /// value.
     pub(super) fn take(&mut self, bytes_max: usize) -> Vec<Write> {
         let (mut taken, before) = (Vec::new(), self.bytes);
         while self.has_ready() && before - self.bytes < bytes_max {

@@ -1,8 +1,8 @@
-//! Slow handlers run beside their shard, so that only their own entity waits for them.
+//! Detached runs: slow handlers run on another thread, so that only their own entity waits for them.
 //!
-//! A run that becomes slow ends at its next yield point, and starts again detached. Later runs are judged by earlier ones.
-//! A detached run takes the entity out of the executor, with a copy of its uncommitted rows. Nothing else changes that entity
-//! meanwhile, so the result is accepted like any other.
+//! A run that becomes slow is aborted at its next yield point, and restarted detached. Earlier runs predict whether
+//! later ones are slow. A detached run takes the entity out of the executor, with a copy of its uncommitted rows.
+//! Nothing else changes that entity meanwhile, so the result is accepted like any other.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,18 +26,18 @@ use crate::limits::{DETACH_OVERHEAD, HANDLER_SLOW};
 use crate::slots::META;
 use crate::storage;
 
-/// The port to a stopwatch and to other threads. Without it all work costs the same, and runs within the steps.
+/// Interface to a stopwatch and to worker threads. Without it all work is charged the same, and runs within the steps.
 pub trait Workers: Send {
     /// The time since some fixed moment.
     fn elapsed(&self) -> Duration;
 
-    /// Has it [run](DetachedRun::run) elsewhere, and then [handed back](Executor::finish).
+    /// Starts a [run](DetachedRun::run) on another thread, which [returns it](Executor::finish) at its end.
     fn start(&self, detached: DetachedRun);
 
     /// Notes that a step begins to run handlers.
     fn begin_step(&mut self) {}
 
-    /// How much of the time of a handler in this step was its own. The thread may have been preempted.
+    /// The part of `took` that a handler of this step has really used. The thread may have been preempted.
     fn own_time(&self, took: Duration) -> Duration {
         took
     }
@@ -49,7 +49,7 @@ pub trait Workers: Send {
     fn note_wait(&self, _waited: Duration) {}
 }
 
-/// One run of a handler, with all that it needs but for committed rows.
+/// A detached run of a handler, with all of its inputs except the committed rows.
 pub struct DetachedRun {
     to: Address,
     caller: Caller,
@@ -184,8 +184,8 @@ impl Detaching {
         }
     }
 
-    /// Notes the time of a run. After a slow one, the entity stays detached until the overhead of that has added up to that time.
-    /// So a wrong guess at most doubles what was lost already.
+    /// Records the duration of a run. After a slow one, the entity stays detached until the overhead of detaching adds
+    /// up to that duration. So a wrong prediction at most doubles the time already lost.
     fn note(&mut self, handler: Handler, resident: &mut Resident, took: Duration) {
         if took < HANDLER_SLOW {
             self.slow.remove(&handler);
@@ -233,7 +233,7 @@ impl Executor {
         self.queue.reattached(detached.to, self.flight.committed, took);
     }
 
-    /// Runs a handler of an entity that was brought in. None if the run is detached; the next call yields its result.
+    /// Runs a handler of a loaded entity. None if the run is detached; the next call yields its result.
     pub(super) fn run_handler(
         &mut self,
         ledger: &dyn Ledger,
@@ -256,7 +256,7 @@ impl Executor {
         None
     }
 
-    /// None if the run has yielded.
+    /// Runs a handler on the shard's thread. None if the run has yielded.
     fn run_in_place(
         &mut self,
         ledger: &dyn Ledger,
@@ -268,7 +268,7 @@ impl Executor {
         let (mut effects, has_yielded) = (self.no_effects(now), Cell::new(false));
         let may_yield = self.may_detach(run) && !probe::mutant!(YieldIgnored);
         let (began, workers) = (self.detaching.elapsed(), self.detaching.workers.take());
-        // The CPU time takes a system call, so it is read only from the time on that matters.
+        // Reading the CPU time takes a system call, so it is read only for runs that are long enough to matter.
         let time_from = |least| {
             let workers = workers.as_ref()?;
             let took = workers.elapsed().saturating_sub(began);

@@ -23,7 +23,7 @@ use super::starts::Starts;
 use crate::transport::NodeId;
 
 contract! {
-    /// The family of the one entity that says who is in the cluster.
+    /// The kind of the meta entity, which holds the cluster's membership and assignments.
     pub Metas(MetaKey) "cluster.meta" = 65_535 {
         commands {
             1: Found -> () | FoundError,
@@ -79,7 +79,7 @@ contract! {
     }
 }
 
-/// Names the one entity.
+/// The key of the only meta entity.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct MetaKey;
@@ -111,13 +111,13 @@ impl FromStr for MetaKey {
 /// Most nodes of a cluster, past ones included until they are removed.
 pub const NODES_MAX: usize = 100;
 
-/// Most nodes that found a cluster.
+/// Most founding nodes of a cluster.
 pub const FOUNDERS_MAX: usize = 5;
 
 /// Most shards of a cluster. There are sixteen slots for each.
 pub const SHARDS_MAX: u32 = 1_024;
 
-/// Most copies of a shard.
+/// Most replicas of a shard.
 pub const COPIES_MAX: usize = 5;
 
 /// Longest name of a node, in bytes: as a label in DNS.
@@ -126,72 +126,74 @@ pub const NAME_BYTES_MAX: usize = 63;
 /// Longest address of a node, in bytes.
 pub const ADDRESS_BYTES_MAX: usize = 255;
 
-/// Largest weight of a node; 100 is usual.
+/// Largest weight of a node. The usual weight is 100.
 pub const WEIGHT_MAX: u32 = 1_000;
 
 /// Most incarnations taken at once.
 pub const INCARNATIONS_MAX: u64 = 1_000;
 
-/// Member id: one life of a node's replica of a group. A replica that has lost anything begins a new one, and joins as
-/// another member: the votes and acknowledgements of the old one do not bind it, nor do they count.
+/// Raft member id: a node, and the generation (`life`) of its replica of a group. A replica that has lost any data gets
+/// a new generation and rejoins as a new member, so that the votes and acknowledgements of the old one neither bind it
+/// nor count.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct Member {
-    /// The node.
     pub node: u32,
-    /// Which life of its copy.
+    /// The generation of its replica.
     pub life: u32,
 }
 
-/// A node.
+/// The registration of a node.
 #[data]
 pub struct NodeRecord {
-    /// For people. 1 to [`NAME_BYTES_MAX`] bytes: letters, digits, dots, hyphens, underscores.
+    /// Its display name. 1 to [`NAME_BYTES_MAX`] bytes: letters, digits, dots, hyphens, underscores.
     pub name: String,
-    /// Which disk it is: drawn by chance when the disk was empty.
+    /// Random id of its disk, generated when the disk was empty.
     pub disk: u128,
-    /// Copies of a shard are spread over zones, and over regions if it is `region/zone`. At most [`NAME_BYTES_MAX`] bytes; may be empty.
+    /// Replicas of a shard are spread over zones, and over regions if it is `region/zone`. At most [`NAME_BYTES_MAX`]
+    /// bytes; may be empty.
     pub zone: String,
-    /// Its share of the shards, up to [`WEIGHT_MAX`]. 0 holds nothing.
+    /// Its share of the shards, up to [`WEIGHT_MAX`]. With 0 it gets no replicas.
     pub weight: u32,
-    /// Where it is found. At most [`ADDRESS_BYTES_MAX`] bytes.
+    /// Its network address. At most [`ADDRESS_BYTES_MAX`] bytes.
     pub address: String,
     /// The newest release whose layouts its program can read.
     pub release: u16,
 }
 
-/// Who holds a shard.
+/// The replicas that are assigned to a Raft group.
 #[data]
 pub struct Assignment {
     /// Counts its changes from 1.
     pub version: u64,
-    /// The copies, at most [`COPIES_MAX`]. The first is to lead.
+    /// The members, at most [`COPIES_MAX`]. The first is the preferred leader.
     pub members: Vec<Member>,
 }
 
-/// Asks for the newest life that was given out. It shows whether a group or a roster is newer than the answer.
+/// Asks for the newest replica generation that was allocated. It shows whether a group or some cluster metadata is
+/// newer than the answer.
 #[data]
 pub struct CountLives {}
 
-/// What there is one of.
+/// The cluster-wide state.
 #[data]
 #[derive(Default)]
 pub struct Cluster {
-    /// For people; empty before it is founded. At most [`NAME_BYTES_MAX`] bytes.
+    /// Its display name; empty before it is founded. At most [`NAME_BYTES_MAX`] bytes.
     pub name: String,
     /// The cluster incarnation.
     pub incarnation: u64,
     /// How many shards there are, without the new one of a split under way.
     pub shards: u32,
-    /// How many copies of each there should be.
+    /// The replication factor.
     pub copies: u8,
     /// The version of the cluster: the release whose layouts are written, which every node can read.
     /// Raised by [`Finalize`], never lowered.
     pub release: u16,
 }
 
-/// Founds the cluster: gives the nodes their numbers, from 1, and every shard its copies, at the newest
-/// release that all of them can read. A repeat changes nothing.
+/// Founds the cluster: numbers the nodes from 1 and assigns the replicas of every shard, at the newest release that all
+/// nodes can read. A repeat changes nothing.
 #[data]
 pub struct Found {
     /// 1 to [`NAME_BYTES_MAX`] bytes.
@@ -204,50 +206,47 @@ pub struct Found {
     pub nodes: Vec<NodeRecord>,
 }
 
-/// Adds a node. One that is there, by name and disk, keeps its number; a known name on another disk is
-/// another node, and the old one holds nothing any more.
+/// Adds a node. A node with a known name and disk keeps its number. A known name on another disk is a new node, and the
+/// old one is assigned nothing any more.
 #[data]
 pub struct Join {
-    /// The node.
     pub node: NodeRecord,
 }
 
-/// Replaces a copy that has lost something by a new life of it. No life is given out twice: who the
-/// copy was may be among what it has lost.
+/// Allocates a new generation for a replica that has lost data. No generation is allocated twice, because the replica
+/// may also have lost its own member id.
 #[data]
 pub struct BeginLife {
-    /// Of which group: the number of its shard.
+    /// The number of the Raft group.
     pub group: u32,
-    /// Whose copy.
+    /// The node of the replica.
     pub node: NodeId,
 }
 
-/// Changes who holds a shard. A node that holds it already keeps its member id, and so does one that still votes
-/// for it, on the way of an earlier change: it must not come back as another member.
+/// Changes the replicas of a shard. A node that already has one keeps its member id. So does a node that is still a
+/// voter during an earlier change: it must not come back as another member.
 #[data]
 pub struct Assign {
-    /// The shard.
     pub shard: u32,
-    /// The version that this one follows.
+    /// The version of the assignment that this one replaces.
     pub after: u64,
-    /// 1 to [`COPIES_MAX`] nodes. The first is to lead.
+    /// 1 to [`COPIES_MAX`] nodes. The first is the preferred leader.
     pub nodes: Vec<NodeId>,
-    /// Who votes for the shard, as its group says, while an earlier change is under way.
+    /// The current voters as the group reports them, while an earlier change is under way.
     pub voters: Vec<Member>,
 }
 
-/// Takes incarnations for senders: numbers that are never given out again.
+/// Allocates incarnations for senders of commands: numbers that are never reused.
 #[data]
 pub struct TakeIncarnations {
     /// 1 to [`INCARNATIONS_MAX`].
     pub count: u64,
 }
 
-/// Forgets a node whose place another one of its name has taken, once it holds nothing. Its number is
-/// never used again. A repeat has no effect.
+/// Forgets a node that was replaced by another one of the same name, once it has no replicas. Its number is never
+/// reused. A repeat has no effect.
 #[data]
 pub struct Retire {
-    /// The node.
     pub node: NodeId,
 }
 
@@ -259,31 +258,29 @@ pub struct Finalize {
     pub release: u16,
 }
 
-/// Says that a node has started, on the folder that it had. A folder that is older than what the cluster
-/// has seen of the node, or a copy of it, is refused: it lacks what the node has promised since. So is one
-/// that is newer than the cluster. A repeat has no effect.
+/// Reports that a node has restarted on its existing data folder. A folder that is older than the node's last known
+/// start, or a diverged copy, is refused: it lacks what the node has acknowledged since. So is a folder that is newer
+/// than the cluster. A repeat has no effect.
 #[data]
 pub struct Resume {
-    /// The node.
     pub node: NodeId,
-    /// Its starts, this one among them.
+    /// Its recent starts, including this one.
     pub starts: Starts,
 }
 
 /// Changes a node's share of the shards and blobs.
 #[data]
 pub struct SetWeight {
-    /// The node.
     pub node: NodeId,
     /// Up to [`WEIGHT_MAX`].
     pub weight: u32,
 }
 
-/// A node that gives everything away, and gets nothing. It keeps its weight for afterwards.
+/// The drain of a node: its data moves away, and it gets none. It keeps its weight for afterwards.
 #[data]
 #[derive(Copy, Default)]
 pub struct Drain {
-    /// Whether it was seen to hold nothing any more.
+    /// Whether the node was seen to be empty.
     pub is_complete: bool,
 }
 
@@ -291,7 +288,6 @@ pub struct Drain {
 /// A completion that arrives after the end is refused.
 #[data]
 pub struct SetDrain {
-    /// The node.
     pub node: NodeId,
     /// None ends it.
     pub drain: Option<Drain>,
@@ -300,14 +296,12 @@ pub struct SetDrain {
 /// Forgets a node that is drained. Its data folder is refused from then on. A repeat has no effect.
 #[data]
 pub struct RemoveNode {
-    /// The node.
     pub node: NodeId,
 }
 
-/// Has a node hold and lead a shard, whatever its rank, as long as it can.
+/// Pins a shard to a node, which then holds and leads it regardless of its rank, as long as it can.
 #[data]
 pub struct PinShard {
-    /// The shard.
     pub shard: u32,
     /// None leaves it to the ranking again.
     pub node: Option<NodeId>,
@@ -326,9 +320,9 @@ pub struct BlobStores {
 /// Begins or ends a move of the blobs to another store.
 #[data]
 pub struct SetBlobStores {
-    /// What has to be recorded now.
+    /// The expected current value.
     pub before: Option<BlobStores>,
-    /// What is recorded afterwards.
+    /// The new value.
     pub after: BlobStores,
 }
 
@@ -344,14 +338,14 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// Asks what there is.
+/// Asks for the cluster's state, nodes and assignments.
 #[data]
 pub struct Describe {}
 
-/// The cluster, for people.
+/// The reply to [`Describe`].
 #[data]
 pub struct Description {
-    /// What there is one of.
+    /// The cluster-wide state.
     pub cluster: Cluster,
     /// At most [`NODES_MAX`], by number.
     pub nodes: Vec<(u32, NodeRecord)>,
@@ -360,7 +354,7 @@ pub struct Description {
 }
 
 impl Member {
-    /// Packs it into one number.
+    /// Packs the member id into one number.
     pub fn id(self) -> u64 {
         u64::from(self.node) << 32 | u64::from(self.life)
     }

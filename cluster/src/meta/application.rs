@@ -23,7 +23,8 @@ impl Table for Catalogs {
     type Row = Catalog;
 }
 
-/// The catalog of each node's program. It is no part of the roster, whose tables have the low tags.
+/// The catalog of each node's program. It is no part of the cluster metadata that nodes read, whose tables have the low
+/// tags.
 pub enum Programs {}
 
 impl Table for Programs {
@@ -37,7 +38,6 @@ impl Table for Programs {
 /// cluster adopts its new kinds, tables and commands.
 #[data]
 pub struct RegisterProgram {
-    /// The node.
     pub node: NodeId,
     /// The catalog of its program.
     pub catalog: Catalog,
@@ -190,11 +190,8 @@ impl Roster {
             .map_or(self.release(), |it| self.release().with_application(it.release))
     }
 
-    /// Checks that a program can serve the data of the cluster, as far as that is known here.
-    ///
-    /// # Errors
-    ///
-    /// The code and the reason.
+    /// Checks that a program can serve the data of the cluster, as far as this node knows. The error has the code and
+    /// the reason.
     pub fn check_program(&self, program: Option<&Catalog>) -> Result<(), String> {
         if self.cluster.incarnation == 0 && self.catalog.is_none() {
             return Ok(());

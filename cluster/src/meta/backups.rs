@@ -1,4 +1,4 @@
-//! Backups and restores, as far as all nodes have to know of them.
+//! Cluster-wide state of backups and restores.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::transport::NodeId;
 
 type Cx<'a> = Context<'a, Meta>;
 
-/// For how long a node has the right to make a backup, unless it asks again.
+/// Duration of the lease for making a backup, unless it is renewed.
 pub const BACKUP_LEASE: Duration = Duration::from_secs(30);
 
 /// The state of backups, in the row 0.
@@ -37,26 +37,24 @@ impl Table for Restores {
 #[data]
 #[derive(Copy)]
 pub struct BackupState {
-    /// Tells this cluster from all others, also from one that is restored from its backups.
+    /// Unique id of this cluster. A cluster restored from its backups has another one.
     pub cluster: Id,
-    /// The node that makes a backup, and until when it may.
+    /// The node that holds the backup lease, and its expiry.
     pub lease: Option<(NodeId, Time)>,
     /// The moment of the newest complete backup.
     pub newest: Option<Time>,
 }
 
-/// Takes or renews the right to make a backup, which one node has at a time: removing old backups must not overlap
-/// with writing new ones. Replies with [`BackupState::cluster`].
+/// Takes or renews the backup lease. Only one node holds it, because removing old backups must not overlap with writing
+/// new ones. Replies with [`BackupState::cluster`].
 #[data]
 pub struct LeaseBackup {
-    /// The node.
     pub node: NodeId,
 }
 
-/// Gives that right back.
+/// Releases the backup lease.
 #[data]
 pub struct EndBackup {
-    /// The node.
     pub node: NodeId,
     /// The moment of the backup, if it is complete.
     pub reached: Option<Time>,
@@ -69,11 +67,11 @@ pub struct EndBackup {
 pub struct SetRestore {
     /// The incarnation of the new cluster.
     pub incarnation: u64,
-    /// What comes next.
+    /// The stage to enter.
     pub stage: RestoreStage,
 }
 
-/// How far a restore is.
+/// The stage of a restore.
 #[data]
 #[derive(Copy, Default, Ord, PartialOrd)]
 pub enum RestoreStage {

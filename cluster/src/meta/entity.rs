@@ -30,11 +30,11 @@ use crate::sharing::{GroupId, is_shared};
 use crate::slots::META;
 use crate::transport::NodeId;
 
-/// Who is in the cluster, beside the tables of nodes and assignments.
+/// State of the meta entity. Nodes and assignments are in its tables.
 #[data]
 #[derive(Default)]
 pub struct Meta {
-    /// What there is one of.
+    /// The cluster-wide state.
     pub cluster: Cluster,
     last_node: u32,
     pub(super) last_life: u32,
@@ -84,8 +84,8 @@ impl Table for Assignments {
     type Row = Assignment;
 }
 
-/// The lives of the nodes' copies of the meta group, voters or not, by node: where it is not
-/// [`FIRST_LIFE`]. A copy that gets or loses its vote keeps its member id.
+/// The generation of each node's replica of the meta group, voter or learner, unless it is [`FIRST_LIFE`]. A replica
+/// that gains or loses its vote keeps its member id.
 pub enum Followers {}
 
 impl Table for Followers {
@@ -105,10 +105,10 @@ impl Table for LastStarts {
     type Row = Start;
 }
 
-/// The life of copies that a cluster is founded with.
+/// The generation of the replicas that a cluster is founded with.
 pub const FIRST_LIFE: u32 = 1;
 
-/// Nodes speak for operators: other callers do not reach the meta group.
+/// Whether the caller is a node. Nodes call as the operator, and no other caller reaches the meta group.
 pub(super) fn is_node(cx: &Context<'_, Meta>) -> bool {
     *cx.caller() == Caller::Operator
 }
@@ -317,7 +317,7 @@ impl Handle<Resume> for Meta {
             return Err(ResumeError::Forbidden);
         }
         let Resume { node: NodeId(node), starts } = resume;
-        // This cluster has never given that number out, so another one has heard of the folder.
+        // This cluster never allocated that node number, so the folder was registered with another cluster.
         if self.cluster.incarnation > 0 && node > self.last_node && starts.heard > 0 {
             return Err(ResumeError::Ahead);
         }

@@ -9,29 +9,30 @@ use crate::sharing::{GroupId, SHARED_ABOVE, is_shared};
 use crate::slots::{META, ShardId};
 use crate::transport::NodeId;
 
-/// Groups for each node beyond those that hold everything. With fewer, hashing leaves some nodes without a replica.
+/// Groups for each node beyond the first `copies` nodes. With fewer, hashing leaves some nodes without a replica.
 const GROUPS_PER_NODE: usize = 4;
 
-/// So many splits add a group. That bounds the size of a snapshot, because shards are split when they are large.
+/// One group is added for this many splits. That bounds the size of a snapshot, because shards are split when they are
+/// large.
 const SPLITS_PER_GROUP: usize = 8;
 
-/// How many groups so many nodes call for. While each of them holds everything, one log is cheapest.
+/// The number of groups for a cluster of this size. While every node replicates everything, one log is cheapest.
 pub(super) fn groups_for(nodes: usize, copies: u8) -> usize {
     (GROUPS_PER_NODE * nodes.saturating_sub(copies.into())).max(1)
 }
 
 impl Roster {
-    /// The home of a shard.
+    /// The group placement of a shard.
     pub fn home(&self, shard: ShardId) -> Home {
         self.homes.get(&shard).cloned().unwrap_or_else(|| Home::first(shard.0))
     }
 
-    /// The group that has a shard.
+    /// The group that replicates a shard.
     pub fn group_of(&self, shard: ShardId) -> GroupId {
         self.homes.get(&shard).map_or(shard.0, |it| it.group)
     }
 
-    /// The shards that a group has.
+    /// The shards that a group replicates.
     pub fn shards_of(&self, group: GroupId) -> impl Iterator<Item = ShardId> {
         self.shards().filter(move |it| self.group_of(*it) == group)
     }
@@ -41,7 +42,7 @@ impl Roster {
         SHARED_ABOVE + self.last_life + 1
     }
 
-    /// Whether a group has given all its shards away, and is gone for good.
+    /// Whether all shards have left a group, which is then never used again.
     pub fn is_dissolved(&self, group: GroupId) -> bool {
         let has_existed = if is_shared(group) {
             group < self.next_group() && !self.homes.is_empty()
@@ -69,7 +70,7 @@ impl Roster {
         shards.iter().all(|it| self.pins.get(it) == Some(node)).then_some(*node)
     }
 
-    /// Where each group should be while some nodes are `gone`. The first is to lead.
+    /// The desired nodes of each group while some nodes are `gone`, the preferred leader first.
     pub fn group_placement(&self, gone: &BTreeSet<NodeId>) -> BTreeMap<GroupId, Vec<NodeId>> {
         let (candidates, copies) = (self.candidates(gone), self.cluster.copies.into());
         let grouping = self.grouping();
@@ -101,7 +102,8 @@ impl Roster {
         placement
     }
 
-    /// Where each shard should be while some nodes are `gone`: with its group, unless it is pinned. The first is to lead.
+    /// The desired nodes of each shard while some nodes are `gone`, the preferred leader first: those of its group,
+    /// unless it is pinned.
     pub fn placement(&self, gone: &BTreeSet<NodeId>) -> BTreeMap<ShardId, Vec<NodeId>> {
         let (groups, candidates) = (self.group_placement(gone), self.candidates(gone));
         let mut placement = BTreeMap::new();

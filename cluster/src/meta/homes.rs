@@ -1,4 +1,4 @@
-//! Homes in the meta entity: which Raft group has each shard, and the migrations between groups.
+//! Raft groups in the meta entity: which group replicates each shard, and the migrations between groups.
 
 use std::collections::BTreeSet;
 
@@ -33,7 +33,7 @@ impl GroupCount {
     }
 }
 
-/// The home of each shard, by its number. A shard without a row is in its dedicated group.
+/// The group placement of each shard, by its number. A shard without a row is in its dedicated group.
 pub enum Homes {}
 
 impl Table for Homes {
@@ -43,7 +43,7 @@ impl Table for Homes {
     type Row = Home;
 }
 
-/// How many groups the load has called for, in the row 0.
+/// The number of groups that the load has required, in the row 0.
 pub enum GroupsNeeded {}
 
 impl Table for GroupsNeeded {
@@ -53,32 +53,32 @@ impl Table for GroupsNeeded {
     type Row = NeedGroups;
 }
 
-/// Where a shard is replicated.
+/// The Raft group that replicates a shard, and its migrations.
 #[data]
 pub struct Home {
     /// Its group.
     pub group: GroupId,
     /// How often it has migrated.
     pub epoch: u32,
-    /// The group that it has left, and when. That keeps its log for readers that are behind.
+    /// The group that it has left, and when. That group keeps its log for readers that lag.
     pub former: Option<(GroupId, Time)>,
     /// The migration under way.
     pub migration: Option<Migration>,
 }
 
-/// A shard on its way to another group.
+/// A migration of a shard to another group.
 #[data]
 pub struct Migration {
     /// The target, a shared group.
     pub to: GroupId,
-    /// Its first members, if it is new. Its assignment may change before they have met.
+    /// Its founding members, if it is new. Its assignment may change before they have formed the group.
     pub founders: Vec<Member>,
     /// Whether the target has caught up, so that the source is to stop the shard.
     pub is_sealing: bool,
 }
 
 impl Home {
-    /// The home of a shard that has never migrated.
+    /// The placement of a shard that has never migrated.
     pub fn first(group: GroupId) -> Self {
         Self { group, epoch: 0, former: None, migration: None }
     }
@@ -93,33 +93,31 @@ impl Home {
 /// Takes a step of a migration.
 #[data]
 pub struct Migrate {
-    /// The shard.
     pub shard: ShardId,
     /// The [`Home::epoch`] that the sender knows.
     pub epoch: u32,
-    /// The step.
     pub step: MigrationStep,
 }
 
 /// The steps of a migration, in their order.
 #[data]
 pub enum MigrationStep {
-    /// Has a shared group copy the shard, or the [next one](super::Roster::next_group), which is founded on these nodes.
+    /// Starts copying the shard to a shared group, or to the [next one](super::Roster::next_group), which is founded on
+    /// these nodes.
     Begin(GroupId, Vec<NodeId>),
-    /// Gives the copy up, unless the shard is being sealed.
+    /// Abandons the copy, unless the shard is being sealed.
     Abort,
-    /// Has the source stop the shard, because this group has caught up.
+    /// Stops the shard in the source, because this group has caught up.
     Seal(GroupId),
-    /// Makes the target its home.
+    /// Makes the target the shard's group.
     Arrive,
     /// Lets the source remove its rows.
     Release,
 }
 
-/// Keeps so many groups from now on at least, unless [`GroupCount`] is set.
+/// Sets the minimum number of groups from now on, unless [`GroupCount`] is set.
 #[data]
 pub struct NeedGroups {
-    /// How many.
     pub count: u32,
 }
 
@@ -138,7 +136,8 @@ fn check_migration(cx: &Cx<'_>) -> Result<(), MigrateError> {
 }
 
 impl Meta {
-    /// A number for a shared group. It comes from the counter of lives, so a roster shows whether it is older than a group.
+    /// Allocates the number of a shared group. It comes from the counter of replica generations, so cluster metadata
+    /// shows whether it is older than a group.
     pub(super) fn new_group(&mut self) -> GroupId {
         SHARED_ABOVE + self.life()
     }
@@ -164,7 +163,7 @@ impl Meta {
     }
 }
 
-/// The home of a shard, if there is such a shard.
+/// The group placement of a shard, if the shard exists.
 pub(super) fn home(shard: ShardId, cx: &Cx<'_>) -> Option<Home> {
     let is_dedicated = || !is_shared(shard.0) && cx.get::<Assignments>(&shard.0).is_some();
     cx.get::<Homes>(&shard.0).or_else(|| is_dedicated().then(|| Home::first(shard.0)))

@@ -13,7 +13,7 @@ use crate::transport::NodeId;
 
 type Cx<'a> = Context<'a, Meta>;
 
-/// The node that is to lead a group for the sake of load, by the number of the group.
+/// The leader that the load balancer prefers for each group, by the number of the group.
 pub enum Leaders {}
 
 impl Table for Leaders {
@@ -33,12 +33,10 @@ impl Table for Regions {
     type Row = PreferRegion;
 }
 
-/// Has a node lead the group of a shard for as long as placement gives it a replica.
+/// Makes a node the preferred leader of a shard's group, for as long as placement gives it a replica.
 #[data]
 pub struct PreferLeader {
-    /// The shard.
     pub shard: ShardId,
-    /// The node.
     pub node: NodeId,
 }
 

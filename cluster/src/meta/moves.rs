@@ -1,4 +1,4 @@
-//! Moves by operators in the meta entity: weights, drains, removals, pinned shards, and the blob store.
+//! Operator commands that move data: weights, drains, removals, pinned shards, and the blob store.
 
 use entity::{Context, Handle, Table};
 
@@ -147,7 +147,7 @@ fn takes_shards(node: u32, record: &NodeRecord, cx: &Cx<'_>) -> bool {
     record.weight > 0 && cx.get::<Drains>(&node).is_none()
 }
 
-/// How many other nodes take shards.
+/// The number of other nodes that accept shards.
 fn others(node: u32, cx: &Cx<'_>) -> usize {
     let nodes = cx.scan_all::<Nodes>(NODES_MAX);
     let is_other =
@@ -159,7 +159,7 @@ pub(super) fn holds_shards(node: u32, cx: &Cx<'_>) -> bool {
     all::<Assignments>(cx).iter().flat_map(|it| &it.1.members).any(|it| it.node == node)
 }
 
-/// Removes all rows of a node. A shard that was pinned to it is not any more: its number is never used again.
+/// Removes all rows of a node. Pins to it no longer apply, because its number is never reused.
 pub(super) fn forget(node: u32, cx: &mut Cx<'_>) {
     cx.remove::<Nodes>(&node);
     cx.remove::<Followers>(&node);

@@ -36,11 +36,7 @@ impl Handle<SetPause> for Meta {
 }
 
 impl Roster {
-    /// Checks that work may run which acts on other systems.
-    ///
-    /// # Errors
-    ///
-    /// The cluster is paused.
+    /// Fails if the cluster is paused. Call it before work that acts on external systems.
     pub fn check_not_paused(&self) -> Result<(), Problem> {
         let why = "The cluster is paused. An operator ends that with `roost resume`.";
         if self.is_paused { Err(PAUSED.because(why)) } else { Ok(()) }

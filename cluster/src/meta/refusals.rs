@@ -23,7 +23,7 @@ refusals! {
         TooOld => 409 "release_too_old" "The cluster writes layouts that the node's program cannot read. Start a newer one.",
     }
 
-    /// Why no new life begins.
+    /// Why no new replica generation is allocated.
     pub LifeError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
         Unknown => 404 "copy_unknown" "The shard has no such copy.",
@@ -37,7 +37,7 @@ refusals! {
         Nodes => 422 "assignment_nodes" "Name 1 to {COPIES_MAX} different nodes of the cluster.",
     }
 
-    /// Why a node does not go on with its folder.
+    /// Why a node cannot resume on its data folder.
     pub ResumeError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
         Unknown => 404 "node_unknown" "There is no such node.",
@@ -47,7 +47,7 @@ refusals! {
         Removed => 409 "node_removed" "This node was removed from the cluster. Start it with an empty folder to join again.",
     }
 
-    /// Why a node stays known.
+    /// Why a node is not retired.
     pub RetireError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
         Needed => 409 "node_needed" "The node holds copies, or no other one has taken its place.",
@@ -86,7 +86,7 @@ refusals! {
         Behind => 409 "nodes_behind" "The programs of some nodes cannot read this release. Upgrade them first; `roost status` tells which.",
     }
 
-    /// Why nothing is given out.
+    /// Why the meta group refuses a request.
     pub MetaError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
         Count => 422 "incarnation_count" "Take 1 to {INCARNATIONS_MAX} at once.",
@@ -94,7 +94,7 @@ refusals! {
 }
 
 impl ResumeError {
-    /// Whether the node must not go on with the folder.
+    /// Whether the node must stop using its data folder.
     pub fn is_final(&self) -> bool {
         match self {
             Self::Outlived | Self::Ahead | Self::Removed => true,

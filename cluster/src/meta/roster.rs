@@ -1,4 +1,4 @@
-//! The rows of the meta group, as every node reads them where they have been applied.
+//! Cluster metadata as every node reads it from its own replica of the meta group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,22 +29,21 @@ use crate::slots::{Directory, META, ShardId, Slot};
 use crate::storage;
 use crate::transport::NodeId;
 
-/// The nodes of the cluster and their assignments, as far as a node knows.
+/// A node's view of the cluster's nodes and assignments, which may be stale.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Roster {
     /// The cluster-wide state; its incarnation is 0 before the cluster is founded.
     pub cluster: Cluster,
-    /// The nodes.
     pub nodes: BTreeMap<NodeId, NodeRecord>,
     /// The assignment of each Raft group.
     pub assignments: BTreeMap<GroupId, Assignment>,
-    /// The homes of the shards that are in a shared group, or on their way there.
+    /// The placements of the shards that are in a shared group, or migrating to one.
     pub homes: BTreeMap<ShardId, Home>,
-    /// How many groups the load has called for.
+    /// The number of groups that the load has required.
     pub groups_needed: u32,
-    /// The newest life that was given out. A life above it began behind this roster.
+    /// The newest replica generation that was allocated. A higher one is newer than this metadata.
     pub last_life: u32,
-    /// The last start of each node that is known of.
+    /// The last known start of each node.
     pub starts: BTreeMap<NodeId, Start>,
     /// The nodes that are drained.
     pub drains: BTreeMap<NodeId, Drain>,
@@ -54,13 +53,13 @@ pub struct Roster {
     pub blob_stores: Option<BlobStores>,
     /// The state of backups, if one was ever begun.
     pub backups: Option<BackupState>,
-    /// How far the restore is that has founded the cluster; done if none has.
+    /// The stage of the restore that founded the cluster; done if there was none.
     pub restore: RestoreStage,
     /// The splits by their new shard, also one that is under way.
     pub splits: BTreeMap<ShardId, Split>,
     /// The region in which shards are to be led.
     pub region: Option<String>,
-    /// The nodes that are to lead groups for the sake of load.
+    /// The leaders that the load balancer prefers.
     pub leaders: BTreeMap<GroupId, NodeId>,
     /// Whether the cluster is [paused](super::pause).
     pub is_paused: bool,
@@ -78,12 +77,12 @@ impl Roster {
     pub fn rows() -> (Vec<u8>, Vec<u8>) {
         let prefix = prefix();
         let mut end = prefix.clone();
-        // Head and tables; not the replies behind them.
+        // The head and the tables, but not the stored replies after them.
         end.extend([Part::Row as u8, GroupsNeeded::TAG + 1]);
         (prefix, end)
     }
 
-    /// Reads what the entity wrote. Rows that are none of its, or of a later release, are passed over.
+    /// Decodes the rows of the meta entity. Foreign rows, and those of a later release, are skipped.
     pub fn read(rows: impl IntoIterator<Item = (Bytes, Bytes)>) -> Self {
         let (prefix, mut roster) = (prefix(), Self::default());
         for (key, row) in rows {
@@ -109,7 +108,7 @@ impl Roster {
                         meta.cluster
                     }
                     Ok(_) | Err(DataError::Invalid) => Cluster::default(),
-                    // All that can be said of it.
+                    // Only this is known: the cluster is of a later release.
                     Err(DataError::TooNew { .. }) => {
                         Cluster { release: u16::MAX, ..Cluster::default() }
                     }
@@ -172,12 +171,12 @@ impl Roster {
         self.assignments.get(&self.group_of(shard)).filter(|_| !is_shared(shard.0))
     }
 
-    /// The copies of a shard; the first is to lead.
+    /// The replicas of a shard, the preferred leader first.
     pub fn members(&self, shard: ShardId) -> Vec<Member> {
         self.group_members(self.group_of(shard))
     }
 
-    /// The members of a group; the first is to lead.
+    /// The members of a group, the preferred leader first.
     pub fn group_members(&self, group: GroupId) -> Vec<Member> {
         self.assignments.get(&group).map_or_else(Vec::new, |it| it.members.clone())
     }
@@ -211,7 +210,7 @@ impl Roster {
         nodes.map(|(node, it)| Candidate::new(*node, &it.zone, it.weight)).collect()
     }
 
-    /// How many copies of everything there should be: fewer than `copies` if fewer nodes take any.
+    /// The effective replication factor: `copies`, or fewer if fewer nodes accept replicas.
     pub fn copies(&self) -> usize {
         self.candidates(&BTreeSet::new()).len().min(self.cluster.copies.into())
     }
@@ -242,16 +241,13 @@ impl Roster {
         self.followers.get(&node).copied().unwrap_or(first)
     }
 
-    /// Which shard has which slots; none before the cluster is founded, as far as is known here.
+    /// The mapping of slots to shards; none until this node knows that the cluster is founded.
     pub fn directory(&self) -> Option<Arc<Directory>> {
         self.directory.clone()
     }
 
-    /// The shard that a request to `address` belongs to.
-    ///
-    /// # Errors
-    ///
-    /// `Moved` before the cluster is founded, as far as is known here; `NoSuchShard`.
+    /// The shard that a request to `address` belongs to. Fails with `Moved` until this node knows that the cluster is
+    /// founded, or with `NoSuchShard`.
     pub fn shard_for(&self, address: &Address) -> Result<ShardId, Failure> {
         if address.kind == Metas::TAG {
             return Ok(META);
@@ -310,7 +306,7 @@ mod tests {
         rows
     }
 
-    /// They come with snapshots of other nodes.
+    /// The rows arrive in snapshots from other nodes, so any bytes must be tolerated.
     #[test]
     fn arbitrary_rows_are_read() {
         let cluster = Cluster { incarnation: 1, shards: 4, ..Cluster::default() };

@@ -43,12 +43,12 @@ impl Table for Splits {
     type Row = Split;
 }
 
-/// A split.
 #[data]
 pub struct Split {
     /// The shard that gives away the upper half of its slots.
     pub parent: ShardId,
-    /// The first members of the new shard's group, at most five. Its assignment may change before they have met.
+    /// The founding members of the new shard's group, at most five. Its assignment may change before they have formed
+    /// it.
     pub founders: Vec<Member>,
 }
 
@@ -103,7 +103,7 @@ impl Handle<BeginSplit> for Meta {
         let first_count = splits.first().map_or(child.0, |(first, _)| *first);
         let parents: Vec<_> = splits.iter().map(|(_, it)| it.parent).chain([parent]).collect();
         Directory::after(first_count, &parents).ok_or(SplitError::Slots)?;
-        // A backup covers the shards that there were when it began.
+        // A backup covers only the shards that existed when it began.
         let lease = cx.get::<Backups>(&0).and_then(|it| it.lease);
         if lease.is_some_and(|(_, until)| until > cx.now()) {
             return Err(SplitError::Backup);

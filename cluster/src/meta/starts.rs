@@ -3,7 +3,7 @@
 
 use entity::data;
 
-/// Most starts that a folder remembers, and that are sent. One that the cluster does not know is rare: a node that
+/// Most starts that a data folder remembers and reports. Starts unknown to the cluster are rare, because a node that
 /// reaches no other waits.
 pub const STARTS_KEPT: usize = 64;
 
@@ -13,7 +13,7 @@ pub const STARTS_KEPT: usize = 64;
 pub struct Start {
     /// Counts the starts of a folder from 1.
     pub number: u64,
-    /// Drawn by chance: two copies of a folder go on differently.
+    /// Random, so that two copies of a data folder diverge.
     pub mark: u64,
 }
 
@@ -21,16 +21,16 @@ pub struct Start {
 #[data]
 #[derive(Default)]
 pub struct Starts {
-    /// How many there were.
+    /// The total number of starts.
     pub count: u64,
-    /// Up to which of them the cluster is known to have heard.
+    /// The number of the last start that the cluster has confirmed.
     pub heard: u64,
     /// Their marks, the newest last; at most [`STARTS_KEPT`].
     pub marks: Vec<u64>,
 }
 
 impl Starts {
-    /// There is one more. The oldest may be forgotten for it.
+    /// Records a start, and may drop the oldest mark.
     pub fn add(&mut self, mark: u64) {
         self.count += 1;
         self.marks.push(mark);
@@ -38,25 +38,25 @@ impl Starts {
         self.marks.drain(..forgotten);
     }
 
-    /// The last one was none.
+    /// Undoes the last start.
     pub fn take_back(&mut self) {
         if self.marks.pop().is_some() {
             self.count = self.count.saturating_sub(1);
         }
     }
 
-    /// The cluster has heard of the last one.
+    /// Notes that the cluster has confirmed the last start.
     pub fn hear(&mut self) {
         self.heard = self.count;
     }
 
-    /// The last one.
+    /// The last start.
     pub fn newest(&self) -> Option<Start> {
         self.marks.last().map(|mark| Start { number: self.count, mark: *mark })
     }
 
-    /// Whether the folder may be the one that started then. One that is older, or a copy that went on by
-    /// itself, is not; what has been forgotten is believed.
+    /// Whether this history may include a start. An older folder or a diverged copy does not. A start that is too old
+    /// to be remembered is accepted.
     pub fn include(&self, known: Start) -> bool {
         let Some(since) = self.count.checked_sub(known.number) else { return false };
         let since = usize::try_from(since).unwrap_or(usize::MAX);

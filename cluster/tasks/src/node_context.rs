@@ -20,11 +20,11 @@ tokio::task_local! {
     static CURRENT: NodeContext;
 }
 
-/// How fast the clock of a node runs, in millionths more or less than true time.
+/// Drift of a node's clock from real time, in parts per million.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Drift(pub i32);
 
-/// The node that a task belongs to. Clones share state node.
+/// The node that a task belongs to. Clones share state.
 ///
 /// Every task of a node is spawned here, so that none outlives it: [`NodeContext::end`] drops them all.
 #[derive(Clone)]
@@ -33,10 +33,10 @@ pub struct NodeContext(Arc<Inner>);
 struct Inner {
     origin: Instant,
     drift: Drift,
-    /// Splitmix64: only its draws are used, as seeds.
+    /// State of a `SplitMix64` generator, whose outputs are used only as seeds.
     chance: AtomicU64,
     is_paused: AtomicBool,
-    /// Polls that tasks have while the node stands still.
+    /// Polls that tasks may make while the node is paused.
     steps: AtomicU32,
     tasks: Shared<Tasks>,
 }
@@ -51,14 +51,14 @@ struct Tasks {
     waiting: Vec<Waker>,
 }
 
-/// Counts as a task of its node for as long as it lives: for tasks that others spawned.
+/// Guard that counts a task which was spawned elsewhere as one of the node's, until it is dropped.
 pub struct Tally(Arc<Inner>);
 
-/// A moment by the clock of a node that neither jumps nor stands still.
+/// An instant on a node's monotonic clock.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Moment(Duration);
 
-/// Where the clocks of all nodes begin: far enough from zero for what lies before.
+/// The initial value of all nodes' clocks, far enough from zero that earlier instants can be represented.
 const BEGINNING: Duration = Duration::from_secs(1_000_000);
 
 const MILLION: i128 = 1_000_000;
@@ -86,7 +86,7 @@ impl Drift {
 }
 
 impl NodeContext {
-    /// A node without tasks. All its chance follows from `seed`.
+    /// A node without tasks. All its random numbers derive from `seed`.
     ///
     /// Call it inside a tokio runtime.
     pub fn new(seed: u64, drift: Drift) -> Self {
@@ -139,7 +139,7 @@ impl NodeContext {
         task
     }
 
-    /// Ends all tasks, and those that are spawned later. They are dropped where they wait.
+    /// Aborts all tasks at their current await point, and any that are spawned later.
     pub fn end(&self) {
         let running = self.0.tasks.with(|tasks| {
             tasks.is_over = true;
@@ -148,13 +148,13 @@ impl NodeContext {
         running.iter().for_each(AbortHandle::abort);
     }
 
-    /// Lets its tasks stand still, as if the process were stopped: for simulations.
+    /// Pauses all its tasks, as if the process were stopped. For simulations.
     pub fn pause(&self) {
         self.0.is_paused.store(true, Ordering::Relaxed);
     }
 
-    /// Lets one of the tasks that have something to do take a step, while the others stand still: `choose` picks
-    /// it among so many. Returns whether there was any.
+    /// Polls one ready task while the others stay paused. `choose` gets the number of ready tasks, and picks one.
+    /// Returns whether any was ready.
     pub fn step(&self, choose: impl FnOnce(usize) -> usize) -> bool {
         let chosen = self.0.tasks.with(|tasks| {
             let count = tasks.waiting.len();
@@ -166,7 +166,7 @@ impl NodeContext {
         true
     }
 
-    /// Lets them go on.
+    /// Resumes the tasks after a pause.
     pub fn resume(&self) {
         self.0.is_paused.store(false, Ordering::Relaxed);
         self.0.steps.store(0, Ordering::Relaxed);
@@ -201,12 +201,12 @@ impl NodeContext {
         z ^ (z >> 31)
     }
 
-    /// A generator of its own.
+    /// A new random number generator, seeded by this node.
     pub fn chance(&self) -> SmallRng {
         SmallRng::seed_from_u64(self.seed())
     }
 
-    /// The moment by this node's clock.
+    /// The current instant on this node's clock.
     pub fn now(&self) -> Moment {
         let passed = Instant::now().saturating_duration_since(self.0.origin);
         Moment(BEGINNING + self.0.drift.measured(passed))
@@ -218,7 +218,8 @@ impl NodeContext {
         period.saturating_sub(Duration::from_nanos(u64::try_from(passed).unwrap_or(0)))
     }
 
-    /// Sleeps until then. Periodic tasks that do so wake their thread together, and their messages share a datagram.
+    /// Sleeps until the next multiple of `period`. Periodic tasks that do so wake their thread together, and their
+    /// messages share a datagram.
     pub fn tick(&self, period: Duration) -> Sleep {
         self.sleep(self.until_tick(period))
     }
@@ -250,7 +251,7 @@ impl NodeContext {
     }
 }
 
-/// A task that stands still while its node does.
+/// A task that is not polled while its node is paused.
 struct Paced<F> {
     context: Arc<Inner>,
     future: Pin<Box<F>>,
@@ -269,7 +270,7 @@ impl<F: Future> Future for Paced<F> {
 }
 
 impl Inner {
-    /// Whether the node stands still; then the task is woken when it goes on.
+    /// Whether the node is paused. If so, the task is woken when it resumes.
     fn is_paused(&self, context: &Context<'_>) -> bool {
         let is_paused = self.is_paused.load(Ordering::Relaxed) && !self.takes_step();
         if is_paused {

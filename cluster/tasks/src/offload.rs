@@ -10,26 +10,26 @@ use tokio::sync::oneshot;
 /// Nice increment for bulk work. On Linux such a thread takes all idle time, and a tenth of a normal thread's share otherwise.
 const BULK_NICENESS: i32 = 10;
 
-/// The class of a thread's work.
+/// The scheduling priority of a thread.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Priority {
     /// A client waits for the result.
     Interactive,
-    /// It gives way to all other work.
+    /// Background work, which yields to all other work.
     Bulk,
 }
 
 impl Priority {
-    /// Gives it to the current thread for good, and to the threads that this one starts.
+    /// Applies it permanently to the current thread, and to the threads that this one starts.
     pub fn apply(self) {
         if self == Self::Bulk {
-            // Without the lower priority the work only competes more with requests.
+            // A failure is harmless: the work then only competes more with requests.
             nice(BULK_NICENESS).unwrap_or_default();
         }
     }
 }
 
-/// Threads that may be dropped within a runtime.
+/// A thread pool that may be dropped within an async runtime.
 struct Pool(Option<Runtime>);
 
 impl Pool {
@@ -51,8 +51,7 @@ pub type Work = Box<dyn FnOnce() + Send>;
 
 /// Runner for blocking work. Clones share state.
 ///
-/// Production: threads of their own. Simulation: it is done at once, so that nothing depends on
-/// threads.
+/// In production it has its own threads. In simulations it runs work inline, so that results do not depend on threads.
 #[derive(Clone)]
 pub struct Offload {
     runner: Arc<dyn Fn(Work) + Send + Sync>,
@@ -85,17 +84,17 @@ impl Offload {
         self.is_pool
     }
 
-    /// Does all work at once.
+    /// Runs all work inline, on the caller's thread.
     pub fn inline() -> Self {
         Self::to(|work| work())
     }
 
-    /// Starts work that reports its end itself.
+    /// Starts work without waiting for its result.
     pub fn start(&self, work: impl FnOnce() + Send + 'static) {
         (self.runner)(Box::new(work));
     }
 
-    /// Does work and yields what came of it.
+    /// Runs work, and returns its result.
     ///
     /// # Errors
     ///

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// Shorter times are believed, which saves a system call. So are those of a simulation, where work takes no time.
+/// Shorter times are not corrected, which saves a system call. That includes all of a simulation, where work takes no
+/// time.
 const CHECKED_MIN: Duration = Duration::from_micros(500);
 
-/// Longest time that is put down to preemption. Beyond it the work is taken to have blocked its thread.
+/// Longest time that is attributed to preemption. Beyond it the work is assumed to have blocked its thread.
 const PREEMPTED_MAX: Duration = Duration::from_millis(50);
 
 /// A reading of the current thread's CPU time.
@@ -20,7 +21,7 @@ impl Stopwatch {
         Self(clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default())
     }
 
-    /// Takes preemption out of the elapsed time of some work, which this thread has done since the start.
+    /// Subtracts preemption from the elapsed time of the work that this thread has done since the start.
     pub fn own_time(self, took: Duration) -> Duration {
         if took < CHECKED_MIN {
             return took;

@@ -1,4 +1,4 @@
-//! Answers are released once all state that they saw is durable, and are correct.
+//! Answers are correct, and are released once all state that they read is durable.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Every limit refuses, and changes nothing.
+//! Every limit refuses the command, and changes nothing.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What an executor promises, tried on a ledger in memory.
+//! Tests of the executor's guarantees, on an in-memory ledger.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 extern crate entity as roost;

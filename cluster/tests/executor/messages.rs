@@ -1,4 +1,4 @@
-//! Messages and wake-ups are handled once, whatever happens to them.
+//! Messages and wake-ups are handled exactly once, under any fault.
 
 use super::*;
 
@@ -10,7 +10,7 @@ fn a_wake_up_never_comes_before_its_time() {
     world.crash(0);
     world.settle();
     world.shards[0].memory.keep_history();
-    // The clock jumps ahead; what is due has to be fetched; the clock is back before it is there.
+    // The clock jumps ahead, a due wake-up has to fetch rows, and the clock jumps back before they arrive.
     world.shards[0].memory.reads = Reads::Cold;
     world.shards[0].memory.script([Fate::Delay(3)]);
     world.start(&name("b"), &Add { n: 2 });
@@ -273,8 +273,8 @@ fn two_shards_full_of_answers_to_each_other_go_on() {
         for (shard, [from, to]) in
             [[0, 1], [1, 0]].map(|it| it.map(|n: usize| &names[n])).iter().enumerate()
         {
-            // The answers are several times as large as what they answer: all together they are above
-            // the hard limit, and stand behind questions that each have more of them.
+            // The responses are several times as large as the requests. Together they exceed the hard limit, and are
+            // queued behind requests that each cause more responses.
             let forward = Forward { others: vec![name(from); 20], n: 2, wants_refusal: true };
             let pass = Pass { to: name(to), forward };
             while world.call(&name(from), &pass) != Err(Failure::Overloaded) {

@@ -1,4 +1,4 @@
-//! A command has its effect once, however often it comes.
+//! A command takes effect once, however often it is repeated.
 
 use bytes::Bytes;
 use cluster::executor::Admission;
@@ -170,7 +170,7 @@ fn a_clock_that_jumps_ahead_and_back_makes_nothing_new() {
 #[test]
 fn an_account_has_ten_thousand_keys_a_day() {
     let mut world = World::new(1);
-    // Later commands of requests do not count, and do not stand in the way when they have expired.
+    // Later commands of a request do not count against the limit, and do not block the sweep once they have expired.
     for n in 0..4 {
         world.call_as("a", &Add { n: 0 }, outside(1, &format!("+{n}"), 1));
     }

@@ -1,4 +1,4 @@
-//! A wrong handler stops only its own entity, and loses none of its timers and messages.
+//! A faulty handler stops only its own entity, and loses none of its timers and messages.
 
 use std::sync::Arc;
 

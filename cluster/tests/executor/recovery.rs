@@ -1,5 +1,6 @@
-//! Simulated recoveries. Each seed sends numbered messages while links break, executors crash and shards split. Then every
-//! shard falls back to a moment of its own, and a new cluster goes on from what the recovery and a restore make of that.
+//! Simulated recoveries. Each seed sends numbered messages while links break, executors crash and shards split. Then
+//! every shard falls back to a different point in its log, and a new cluster starts from the result of a recovery and a
+//! restore.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +30,7 @@ const LAG_MAX: usize = 8;
 /// The key of a receiver, and the number that it adds. Numbers rise, and name their sender.
 type Message = (Vec<u8>, u64);
 
-/// What is left of a cluster.
+/// The surviving state of a cluster.
 struct Remains {
     /// The records of each shard that has a replica.
     logs: BTreeMap<ShardId, Vec<Record>>,

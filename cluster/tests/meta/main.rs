@@ -1,4 +1,4 @@
-//! What the meta group promises to nodes, and the bytes that it stores.
+//! Tests of the meta group's guarantees, and of the bytes that it stores.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 mod application;

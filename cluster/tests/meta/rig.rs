@@ -25,7 +25,7 @@ impl Alone {
         Self::with(Registry::default())
     }
 
-    /// One that founds a group for each shard.
+    /// A cluster that gives each shard a dedicated group.
     pub(crate) fn dedicated() -> Self {
         let mut registry = Registry::default();
         GroupCount::dedicate(&mut registry.settings);
@@ -46,7 +46,7 @@ impl Alone {
         Self { memory: MemoryShard::new(), executor, caller: Caller::Operator, number: 0 }
     }
 
-    /// One that is founded by three nodes.
+    /// A cluster that is founded by three nodes.
     pub(crate) fn founded() -> Self {
         let mut meta = Self::dedicated();
         assert_eq!(meta.call(&found(&["a", "b", "c"])), Ok(()));

@@ -1,4 +1,4 @@
-//! Nodes, assignments and what only one may do at a time.
+//! Nodes, assignments and exclusive operations.
 
 use std::collections::BTreeSet;
 use std::fs;

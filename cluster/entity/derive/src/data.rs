@@ -14,18 +14,18 @@ const USAGE: &str = "write #[data], #[data(secret)], or #[data(version = 2, rele
 /// The traits that the attribute implements, and that users derive out of habit.
 const IMPLIED: [&str; 6] = ["Clone", "Debug", "Deserialize", "Eq", "PartialEq", "Serialize"];
 
-/// Whose type it is.
+/// The owner of a type, which determines its versioning and encoding.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Flavor {
-    /// Its releases are roost's.
+    /// A type of roost, versioned by roost's releases.
     Builtin,
-    /// Its releases are the application's.
+    /// A type of an application, versioned by the application's releases.
     Application,
     /// An application's refusal. It is encoded as JSON, so that a new variant needs no new version.
     Refusal,
 }
 
-/// What the attribute says; see [`crate::data`].
+/// The arguments of the attribute; see [`crate::data`].
 #[derive(Default)]
 struct Arguments {
     version: Option<Expr>,

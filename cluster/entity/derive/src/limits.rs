@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use quote::quote;
 use syn::{Attribute, Data, DeriveInput, Expr, ExprLit, Lit, Path, parse_quote};
 
-/// How the names of limits end.
+/// The suffixes of the names of limits.
 const SUFFIXES: [&str; 5] = ["_DEFAULT", "_KEPT", "_MAX", "_MIN", "_PAGE"];
 
 /// Resolves the links of a type, its variants and its fields.

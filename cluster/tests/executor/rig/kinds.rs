@@ -8,7 +8,7 @@ use entity::{
 };
 
 contract! {
-    /// The family of tallies.
+    /// The kind of tallies.
     pub(crate) Tallies(Name) "test.tally" = 1 {
         commands {
             1: Add -> u64 | AddError,
@@ -30,13 +30,12 @@ contract! {
     }
 }
 
-/// Names a tally.
 #[data]
 #[derive(Ord, PartialOrd)]
 pub(crate) struct Name(pub(crate) String);
 entity::key! { Name(String) }
 
-/// A count, and what happened to it.
+/// A sum, with counters of its history.
 #[data]
 #[derive(Default)]
 pub(crate) struct Tally {
@@ -44,7 +43,7 @@ pub(crate) struct Tally {
     pub(crate) count: u64,
     /// Refusals that came back.
     pub(crate) refusals: u64,
-    /// Whatever makes a head large.
+    /// Padding that makes the head large.
     pub(crate) ballast: Vec<u8>,
 }
 
@@ -76,7 +75,6 @@ impl Stream for Log {
 /// Adds `n`. Odd numbers above a hundred are refused, after everything has been written.
 #[data]
 pub(crate) struct Add {
-    /// How much.
     pub(crate) n: u64,
 }
 
@@ -198,9 +196,8 @@ impl Table for Words {
 /// Adds `n` to others by message.
 #[data]
 pub(crate) struct Forward {
-    /// Whom.
+    /// The receivers.
     pub(crate) others: Vec<Name>,
-    /// How much.
     pub(crate) n: u64,
     /// Whether a refusal comes back as [`Refused`].
     pub(crate) wants_refusal: bool,
@@ -221,7 +218,6 @@ impl Handle<Forward> for Tally {
 /// Adds `n` after a while.
 #[data]
 pub(crate) struct Later {
-    /// How much.
     pub(crate) n: u64,
     /// After how many seconds.
     pub(crate) seconds: u64,
@@ -275,12 +271,10 @@ impl Handle<Refused> for Tally {
     }
 }
 
-/// Has another tell by message.
+/// Sends a [`Forward`] to another tally.
 #[data]
 pub(crate) struct Pass {
-    /// Whom.
     pub(crate) to: Name,
-    /// What to tell, and whom.
     pub(crate) forward: Forward,
 }
 
@@ -294,7 +288,6 @@ impl Handle<Pass> for Tally {
 /// Publishes some events. An odd number of them is refused, after all have been published.
 #[data]
 pub(crate) struct Announce {
-    /// How many.
     pub(crate) events: u64,
 }
 
@@ -303,7 +296,7 @@ event! { Announced "test.announced" }
 /// A tally has announced something.
 #[data]
 pub(crate) struct Announced {
-    /// Which one.
+    /// The publisher.
     pub(crate) by: Name,
     /// Counts the events of one command from 0.
     pub(crate) n: u64,
@@ -331,7 +324,7 @@ impl Handle<Announce> for Tally {
 #[data]
 pub(crate) struct Look;
 
-/// What a [`Tally`] looks like.
+/// The reply to [`Look`].
 #[data]
 #[derive(Default)]
 pub(crate) struct Looks {
@@ -379,7 +372,7 @@ impl Handle<ForgetLog> for Tally {
     }
 }
 
-/// The family of notes, which are forgotten when their shard moves.
+/// The kind of notes, which are ephemeral.
 #[derive(Debug)]
 pub(crate) enum Notes {}
 
@@ -396,7 +389,6 @@ impl Kind for Notes {
 #[data]
 #[derive(Default)]
 pub(crate) struct Sheet {
-    /// The number.
     pub(crate) n: u64,
 }
 
@@ -408,7 +400,6 @@ impl Entity for Sheet {
 /// Remembers `n`; 13 asks for what an ephemeral entity cannot do.
 #[data]
 pub(crate) struct Remember {
-    /// The number.
     pub(crate) n: u64,
 }
 

@@ -6,7 +6,7 @@ use entity::{Answer, Context, Entity, Handle, Never, contract, data};
 use super::kinds::{Added, Name};
 
 contract! {
-    /// The family of shelves. Those with a `v` in their name are volatile.
+    /// The kind of shelves. Those with a `v` in their name are volatile.
     pub(crate) Shelves(Name) "test.shelf" = 90 {
         commands {
             1: Refill -> u64,

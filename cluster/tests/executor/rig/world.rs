@@ -19,7 +19,7 @@ use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time
 
 use super::kinds::{Name, Sheet, Tallies, Tally, listener};
 
-/// Some shards, and what they said.
+/// Some shards, and their recorded outputs.
 pub(crate) struct World {
     /// The shards by number.
     pub(crate) shards: Vec<Shard>,
@@ -29,9 +29,9 @@ pub(crate) struct World {
     pub(crate) answers: BTreeMap<u64, Answer>,
     /// Stream items that followers got.
     pub(crate) published: Vec<Publication>,
-    /// Entities that were said to have changed.
+    /// Entities that were reported as changed.
     pub(crate) changed: Vec<Mark>,
-    /// Envelopes on their way, and whether they get through.
+    /// Inputs in transit between shards, each with its receiver.
     pub(crate) wire: VecDeque<(ShardId, Input)>,
     /// Envelopes are kept on the wire until this is false.
     pub(crate) is_cut: bool,
@@ -39,9 +39,9 @@ pub(crate) struct World {
     pub(crate) broken_link: Option<(ShardId, ShardId)>,
     /// The shards as the meta group has them.
     pub(crate) directory: Arc<Directory>,
-    /// What the next executors run.
+    /// The registry of the next executors.
     pub(crate) registry: Arc<Registry>,
-    /// What they write.
+    /// The release that they write.
     pub(crate) release: Release,
     knobs: Knobs,
     keeps_history: bool,
@@ -55,7 +55,7 @@ pub(crate) struct Shard {
     pub(crate) memory: MemoryShard,
     /// The current executor.
     pub(crate) executor: Executor,
-    /// Which seat of the memory that is.
+    /// The number of its ledger on `memory`.
     pub(crate) seat: u32,
     /// Number of activations that have ended.
     pub(crate) ended: u32,
@@ -147,7 +147,7 @@ impl World {
         names.filter(here).nth(nth).unwrap()
     }
 
-    /// Ends an executor without a word; another one takes over.
+    /// Drops an executor without notice, and lets a new one take over.
     pub(crate) fn crash(&mut self, shard: u32) {
         let executor = self.executor(ShardId(shard));
         let shard = &mut self.shards[shard as usize];
@@ -276,7 +276,7 @@ impl World {
         panic!("it does not settle");
     }
 
-    /// Loses what is on its way between shards, and yields how much that was.
+    /// Drops everything in transit between shards, and returns the number of inputs dropped.
     pub(crate) fn lost(&mut self) -> usize {
         self.wire.drain(..).count()
     }
@@ -298,14 +298,14 @@ impl World {
         self.send(request::<C::Kind, _>(key, C::TAG, command, Verb::Command(id)))
     }
 
-    /// The next name of a command.
+    /// The id of the next internal command.
     pub(crate) fn next_id(&mut self) -> RequestId {
         self.numbers += 1;
         let times = self.shards.iter().map(|shard| shard.executor.time());
         inside(self.numbers, times.fold(self.now, Time::max))
     }
 
-    /// Sends a command to a tally under a name, and waits for its answer.
+    /// Sends a command to a tally with an id, and waits for its answer.
     pub(crate) fn call_as(
         &mut self,
         name: &str,
@@ -375,12 +375,12 @@ impl<L: Ledger> Ledger for Unpolled<L> {
     }
 }
 
-/// A name that roost made.
+/// The id of an internal command.
 pub(crate) fn inside(number: u64, birth: Time) -> RequestId {
     RequestId::Inside { sender: SENDER, number, birth, acknowledged: 0 }
 }
 
-/// A name that a caller chose.
+/// The id of a command with an idempotency key.
 pub(crate) fn outside(account: u128, key: &str, fingerprint: u8) -> RequestId {
     RequestId::outside(Id(account), key.into(), [fingerprint; 32])
 }
@@ -393,7 +393,7 @@ pub(crate) fn request<K: Kind, D: Data>(key: &K::Key, tag: u16, body: &D, verb: 
     Request { to, caller: Caller::Operator, verb, tag, body, trace }
 }
 
-/// An answer with its types.
+/// Decodes an answer.
 pub(crate) fn decode<R: Data, E: Data>(answer: Answer) -> Result<Result<R, E>, Failure> {
     match answer {
         Answer::Outcome(Outcome::Reply(bytes)) => Ok(Ok(R::decode(&bytes).unwrap())),
