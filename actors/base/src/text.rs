@@ -76,10 +76,6 @@ macro_rules! text_form {
 pub use text_form as text;
 
 /// Writes bytes as hexadecimal digits in lower case.
-///
-/// # Errors
-///
-/// When the formatter fails.
 pub fn write_hex(bytes: &[u8], to: &mut fmt::Formatter<'_>) -> fmt::Result {
     HEXLOWER.encode_write(bytes, to)
 }

@@ -25,10 +25,6 @@ pub enum UrlError {
 }
 
 /// Turns a pasted `http` or `https` address into ASCII. What is not ASCII behind the host is escaped.
-///
-/// # Errors
-///
-/// [`UrlError`]
 pub fn normalize(text: &str) -> Result<String, UrlError> {
     let text = text.trim();
     let (scheme, rest) = text.split_once("://").ok_or(UrlError::Scheme)?;

@@ -17,7 +17,7 @@ pub const PASSWORD_CHARS_MAX: usize = 128;
 #[schemars(inline, extend("minLength" = PASSWORD_CHARS_MIN, "maxLength" = PASSWORD_CHARS_MAX))]
 pub struct Password(pub String);
 
-/// What a hash belongs to.
+/// Result of comparing a password with a hash: no match, or the form of the password that matches.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Verified {
     /// Another password, or there is no hash.
@@ -41,10 +41,6 @@ impl Password {
     }
 
     /// Whether an account may have it from now on.
-    ///
-    /// # Errors
-    ///
-    /// [`PasswordError`]
     pub fn check(&self) -> Result<(), PasswordError> {
         let (typed, normalized) = (self.0.chars().count(), self.normalized());
         let size = |chars: usize| Err(PasswordError::PasswordSize { chars: chars as u64 });
@@ -59,10 +55,6 @@ impl Password {
     }
 
     /// Hashes its normal form with a new salt.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn hash(&self, cx: &mut Operating<'_>) -> Result<PasswordHash, Stop> {
         Ok(PasswordHash(cx.hash_password(&self.normalized())?))
     }
@@ -81,10 +73,6 @@ impl Password {
     }
 
     /// Whether this is the password that [`Password::hash`] has made a hash of.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn matches(&self, hash: &PasswordHash, cx: &mut Operating<'_>) -> Result<bool, Stop> {
         cx.verify_password(&self.normalized(), Some(&hash.0))
     }

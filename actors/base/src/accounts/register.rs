@@ -78,10 +78,6 @@ impl RegistrationMode for Register {
 
 impl Applicant {
     /// Waits until a saga has opened the account, or is undone.
-    ///
-    /// # Errors
-    ///
-    /// [`RegisterError`]
     pub fn await_saga(&self, saga: SagaId, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let opened = poll(cx, |cx| {
             let (mut sagas, statuses) =
@@ -131,19 +127,11 @@ impl Register {
     }
 
     /// Opens the account, and waits until it has its handle.
-    ///
-    /// # Errors
-    ///
-    /// [`RegisterError`], [`OpenError`]
     pub fn open(&self, applicant: &Applicant, cx: &mut Operating<'_>) -> Result<(), Stop> {
         self.open_by(applicant, &applicant.open, cx)
     }
 
     /// As [`Register::open`], but the account waits for approval.
-    ///
-    /// # Errors
-    ///
-    /// [`RegisterError`], [`OpenError`]
     pub fn open_pending(&self, applicant: &Applicant, cx: &mut Operating<'_>) -> Result<(), Stop> {
         self.open_by(applicant, &OpenPending { open: applicant.open.clone() }, cx)
     }

@@ -132,10 +132,6 @@ impl NewJob {
     }
 
     /// Checks the limits.
-    ///
-    /// # Errors
-    ///
-    /// [`EnqueueError`]
     pub fn check(&self) -> Result<(), EnqueueError> {
         let bytes = self.payload.len();
         if bytes > PAYLOAD_BYTES_MAX {

@@ -55,10 +55,6 @@ impl Default for QueueSettings {
 
 impl QueueSettings {
     /// Checks the limits.
-    ///
-    /// # Errors
-    ///
-    /// [`SettingsError`]
     pub fn check(&self) -> Result<(), SettingsError> {
         let seconds = self.lease_seconds;
         if seconds > LEASE_SECONDS_MAX {

@@ -45,7 +45,7 @@ enum Operation {
     Cancel,
 }
 
-/// What is known of a job.
+/// Expected state of a job.
 #[derive(Debug)]
 struct Known {
     partition: PartitionId,

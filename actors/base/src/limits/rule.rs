@@ -209,10 +209,6 @@ impl SetLimit {
     }
 
     /// Looks at the values of all fields.
-    ///
-    /// # Errors
-    ///
-    /// [`SetLimitError`]
     pub fn check(&self) -> Result<(), SetLimitError> {
         let Self { limit, window_seconds: seconds, .. } = *self;
         if !(1..=WINDOW_SECONDS_MAX).contains(&seconds) {

@@ -39,7 +39,7 @@ struct Limited {
     passed: BTreeMap<CounterId, Passed>,
 }
 
-/// What became of the requests of a counter.
+/// Requests that a counter has admitted.
 #[derive(Debug, Default)]
 struct Passed {
     units: u64,

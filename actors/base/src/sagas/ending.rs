@@ -6,10 +6,6 @@ use crate::sagas::api::{ReadSaga, SagaId, SagaState};
 use crate::waiting::poll;
 
 /// Waits until a saga is done or compensated; none when that takes longer than a second or two.
-///
-/// # Errors
-///
-/// [`Stop`]
 pub fn await_end(saga: SagaId, cx: &mut Operating<'_>) -> Result<Option<SagaState>, Stop> {
     poll(cx, |cx| {
         // The message that begins it may still be on its way.

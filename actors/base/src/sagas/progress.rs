@@ -33,7 +33,7 @@ pub enum Phase {
     },
 }
 
-/// What a coordinator has to do next.
+/// Next action of a coordinator for a saga.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Next {
     /// Send the command in hand, and its receipt.

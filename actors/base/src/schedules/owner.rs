@@ -116,10 +116,6 @@ pub struct Schedule {
 
 impl SetSchedule {
     /// The queue that it means when `owner` says it.
-    ///
-    /// # Errors
-    ///
-    /// [`ScheduleError::Queue`]
     pub(super) fn queue_of(&self, owner: QueueOwnerId) -> Result<QueueId, ScheduleError> {
         let queue = if owner == QueueOwnerId::SYSTEM {
             self.queue.parse().ok().filter(|it: &QueueId| it.account().is_none())
@@ -130,10 +126,6 @@ impl SetSchedule {
     }
 
     /// Checks all but whether the queue is there and a run is ahead.
-    ///
-    /// # Errors
-    ///
-    /// [`ScheduleError`]
     pub(super) fn check(&self, owner: QueueOwnerId) -> Result<Timing, ScheduleError> {
         self.queue_of(owner)?;
         let bytes = self.payload.len();

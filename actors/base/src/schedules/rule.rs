@@ -64,10 +64,6 @@ pub struct Nth {
 
 impl Rule {
     /// Reads a rule, or a cron expression.
-    ///
-    /// # Errors
-    ///
-    /// [`ScheduleError`]
     pub fn read(text: &str) -> Result<Self, ScheduleError> {
         if text.len() > RULE_BYTES_MAX {
             return Err(ScheduleError::RuleSize { bytes: text.len() as u64 });

@@ -40,10 +40,6 @@ enum Pattern {
 
 impl Timing {
     /// Reads when a schedule runs that starts at a time of a zone.
-    ///
-    /// # Errors
-    ///
-    /// [`ScheduleError`]
     pub fn read(
         start: CalendarTime,
         zone: &Zone,

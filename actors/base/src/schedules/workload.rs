@@ -43,7 +43,7 @@ enum Operation {
     Pause,
 }
 
-/// What is known of a schedule. Its name is its number, and that of its queue.
+/// Expected state of a schedule. Its name is its number, and that of its queue.
 #[derive(Debug)]
 struct Known {
     start: Time,

@@ -65,10 +65,6 @@ fn document(of: ConversationId, _: Seq, message: ChatMessage, _: &Related) -> Op
 }
 
 /// Those of some messages whose content the history shows to the caller now.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn visible_messages(
     wanted: &BTreeSet<(ConversationId, Seq)>,
     cx: &mut Operating<'_>,

@@ -168,7 +168,7 @@ impl Table for TakenDown {
     type Row = ChatMessage;
 }
 
-/// Who invited each invited user. Older invitations have no row.
+/// The inviter of each invited user. Older invitations have no row.
 pub(super) enum Inviters {}
 
 impl Table for Inviters {

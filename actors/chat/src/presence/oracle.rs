@@ -11,7 +11,7 @@ use workload::{Call, Fate, Rng, View, holds};
 use crate::presence::api::{PresenceAudience, PresenceId};
 use crate::presence::watch::{PresenceChannel, PresenceOfUsers};
 
-/// What the first user does to the second. Each is called once at most, and never taken back.
+/// A follow or block of the second user by the first. Each is called once at most, and never taken back.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum Tie {
     Follows(UserId, UserId),

@@ -92,7 +92,7 @@ pub struct Unlock {
 #[data]
 pub struct ExpireLocks {}
 
-/// What a change of a path affects.
+/// Extent of a change at a path, which decides the locks that it conflicts with.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Reach {
     /// The content or properties of the entry.

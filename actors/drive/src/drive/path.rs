@@ -65,20 +65,12 @@ impl DrivePath {
     }
 
     /// The path of a name in this folder.
-    ///
-    /// # Errors
-    ///
-    /// [`NoDrivePath`]
     pub fn join(&self, name: &str) -> Result<Self, NoDrivePath> {
         check_name(name)?;
         self.child(name).checked()
     }
 
     /// A path that begins at this folder.
-    ///
-    /// # Errors
-    ///
-    /// [`NoDrivePath::Size`]
     pub fn concat(&self, rest: &Self) -> Result<Self, NoDrivePath> {
         Self([self.0.as_str(), rest.0.as_str()].concat()).checked()
     }
@@ -96,10 +88,6 @@ impl DrivePath {
     }
 
     /// The path of the `number`th conflicted copy of a day, counted from 1.
-    ///
-    /// # Errors
-    ///
-    /// [`NoDrivePath`]
     pub fn conflicted(&self, at: Time, number: u32) -> Result<Self, NoDrivePath> {
         let (folder, name) = self.split().ok_or(NoDrivePath::Name)?;
         let dot = name.rfind('.').filter(|it| *it > 0 && name.len() - it <= EXTENSION_BYTES_MAX);

@@ -97,7 +97,7 @@ pub struct ThinRevisions {
     pub entry: EntryId,
 }
 
-/// What is written to a file.
+/// New content and attributes of a file.
 #[derive(Clone, Copy)]
 pub(super) struct Written {
     pub(super) content: BlockHash,

@@ -28,7 +28,7 @@ pub(super) const STEP_ENTRIES: usize = 50;
 /// Most changes after a deletion in which a restore traces the moves of a shared folder: one page of the log.
 const TRACED_MAX: usize = 1_000;
 
-/// What was deleted, the oldest first.
+/// Deleted entries, oldest first.
 pub(super) enum Trash {}
 
 impl Table for Trash {

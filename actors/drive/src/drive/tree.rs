@@ -14,7 +14,7 @@ pub(super) struct Node {
     pub(super) entry: Entry,
 }
 
-/// Where an entry is below another one.
+/// Position of an entry relative to an ancestor.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Location {
     pub(super) path: DrivePath,

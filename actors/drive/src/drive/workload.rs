@@ -52,7 +52,7 @@ struct Syncing {
     world: World,
 }
 
-/// What all devices share.
+/// State of the model that all simulated devices share.
 #[derive(Debug, Default)]
 struct World {
     ids: u128,

@@ -34,10 +34,6 @@ pub struct PictureAddress {
 
 impl SignPicture {
     /// Signs the address for a caller who may fetch the picture.
-    ///
-    /// # Errors
-    ///
-    /// [`SignPictureError`], [`FindFileError`]
     pub fn sign(
         &self,
         audience: FileAudience,

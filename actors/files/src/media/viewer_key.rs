@@ -22,10 +22,6 @@ pub struct ViewerKey {
 
 impl ViewerKey {
     /// Makes the caller's key for the path `subject`. None if the file needs no account, or the caller has none.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn sign(
         subject: &str,
         audience: FileAudience,

@@ -33,7 +33,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     })
 }
 
-/// What a client is doing with a file.
+/// A client's request in flight for a file.
 #[derive(Clone, Copy, Debug)]
 enum Doing {
     Adding,
@@ -41,7 +41,7 @@ enum Doing {
     Deleting,
 }
 
-/// What is known of a file.
+/// Expected state of a file.
 #[derive(Clone, Copy, Debug)]
 struct Known {
     owner: LibraryId,

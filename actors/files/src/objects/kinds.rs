@@ -6,7 +6,7 @@ use crate::media::api::{BUCKET, is_picture_key};
 use crate::objects::api::{BlobId, ObjectPlace};
 use crate::objects::storage::{Cx, Storage};
 
-/// What blobs are for, unless it is objects of S3.
+/// The purpose of each blob. Blobs of S3 objects have no row.
 pub enum Kinds {}
 
 impl Table for Kinds {

@@ -56,7 +56,7 @@ enum Doing {
     AppendLate,
 }
 
-/// What is known of a key.
+/// Expected state of a key.
 #[derive(Clone, Debug, Default)]
 struct Known {
     /// Changes whose clients have learned nothing yet, or never.

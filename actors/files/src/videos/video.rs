@@ -92,7 +92,7 @@ impl Table for Tasks {
     type Row = BegunTask;
 }
 
-/// What tasks have made.
+/// Outputs of the tasks.
 pub enum Results {}
 
 impl Table for Results {

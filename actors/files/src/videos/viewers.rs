@@ -9,7 +9,7 @@ use crate::videos::video::{Cx, Video};
 /// Viewers of earlier days that each view removes. More than one, so that they become fewer.
 const FORGOTTEN: usize = 2;
 
-/// Who has watched the video today, and some of earlier days: by the day, counted from 1970.
+/// Today's viewers of the video, and some of earlier days, keyed by the day since 1970.
 pub enum Viewers {}
 
 impl Table for Viewers {

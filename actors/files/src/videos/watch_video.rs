@@ -57,10 +57,6 @@ pub struct WatchedVideo {
 
 impl WatchedVideo {
     /// Adds position and address to a video that the caller may fetch.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn for_caller(
         view: VideoView,
         audience: FileAudience,

@@ -24,7 +24,7 @@ impl Entity for Watcher {
     type Tables = (Rows<Positions>, Rows<ByTime>);
 }
 
-/// Where the user has stopped.
+/// The user's playback position in each video.
 pub enum Positions {}
 
 impl Table for Positions {

@@ -36,7 +36,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     })
 }
 
-/// What a client is doing.
+/// A client's request in flight.
 #[derive(Clone, Debug)]
 enum Doing {
     Starting(VideoId),
@@ -56,7 +56,7 @@ struct Held {
     is_reported: bool,
 }
 
-/// What is known of a video.
+/// Expected state of a video.
 #[derive(Clone, Debug)]
 struct Known {
     started: Fate,

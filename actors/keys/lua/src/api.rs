@@ -10,7 +10,7 @@ use crate::programs::Program;
 use crate::value::Value;
 use crate::{convert, functions};
 
-/// What a script is part of.
+/// The server that runs a script and executes its calls.
 pub trait Host {
     /// Runs a command for `redis.call` and `redis.pcall`. `words` is not empty; `protocol` is that of `redis.setresp`.
     ///
@@ -70,10 +70,6 @@ pub struct Function {
 
 /// Runs a script or a function, and takes its steps from `steps`. An error in it is a [`Reply::Error`]. A step is about
 /// as long as an instruction.
-///
-/// # Errors
-///
-/// [`Stop`]
 pub fn run(run: Run<'_>, steps: &mut u64, host: &mut dyn Host) -> Result<Reply, Stop> {
     let name = run.function.unwrap_or(&run.program.name);
     let mut vm = Machine::new(*steps, run.seed, host);

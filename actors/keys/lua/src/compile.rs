@@ -64,7 +64,7 @@ fn check_size(source: &[u8]) -> Result<(), String> {
     Ok(())
 }
 
-/// What the compiler of this process has just written: well-formed, in the machine's byte order.
+/// Reader of bytecode from this process's own compiler, which is well-formed and in the machine's byte order.
 struct Reader<'a>(&'a [u8]);
 
 impl Reader<'_> {

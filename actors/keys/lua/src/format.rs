@@ -5,7 +5,7 @@ use crate::machine::{Machine, Outcome};
 use crate::meter::Buffer;
 use crate::number;
 
-/// What follows a `%`.
+/// A conversion specification: the part behind a `%`.
 struct Directive<'a> {
     flags: &'a [u8],
     width: usize,

@@ -12,7 +12,7 @@ use crate::{globals, shebang};
 
 static FUNCTIONS: &[Native] = &[("log", redis::log), ("register_function", register)];
 
-/// What `redis.register_function` is given.
+/// Arguments of `redis.register_function`.
 #[derive(Default)]
 struct Registration {
     name: Option<Text>,

@@ -12,7 +12,7 @@ const BYTES_MAX: usize = 4 << 20;
 /// What a program takes besides its bytecode.
 const PROGRAM_BYTES: usize = 128;
 
-/// What a source is.
+/// Whether a source is a script or a library.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Kind {
     /// A script of `EVAL`.

@@ -12,7 +12,7 @@ use crate::packed::number;
 use crate::tag;
 use crate::value::Value;
 
-/// What a file holds.
+/// A record of an RDB file.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Item {
     /// A key with its value.
@@ -56,10 +56,6 @@ pub struct Writer<W: Write> {
 
 impl<R: Read> Reader<R> {
     /// Reads the header. Each item may take so much memory.
-    ///
-    /// # Errors
-    ///
-    /// [`Error`]
     pub fn new(from: R, memory_bytes_max: usize) -> Result<Self, Error> {
         let (mut from, mut header) = (Summed(from, Digest::new(Crc64Redis)), [0; 9]);
         from.read_exact(&mut header)?;
@@ -73,10 +69,6 @@ impl<R: Read> Reader<R> {
     }
 
     /// Reads the next item, or verifies the end of the file.
-    ///
-    /// # Errors
-    ///
-    /// [`Error`]
     pub fn item(&mut self) -> Result<Option<Item>, Error> {
         let mut input = Input::new(&mut self.from, self.version, self.memory_bytes_max);
         let mut expiry = None;

@@ -18,10 +18,6 @@ pub fn of(value: &Value) -> Vec<u8> {
 }
 
 /// Decodes a value that takes at most so much memory.
-///
-/// # Errors
-///
-/// [`Error`]
 pub fn value(payload: &[u8], memory_bytes_max: usize) -> Result<Value, Error> {
     let (mut body, version) = open(payload)?;
     let mut input = Input::new(&mut body, version, memory_bytes_max);
@@ -40,10 +36,6 @@ pub fn of_libraries(sources: &[Vec<u8>]) -> Vec<u8> {
 }
 
 /// Decodes the sources of function libraries that take at most so much memory.
-///
-/// # Errors
-///
-/// [`Error`]
 pub fn libraries(payload: &[u8], memory_bytes_max: usize) -> Result<Vec<Vec<u8>>, Error> {
     let (mut body, version) = open(payload)?;
     let (mut input, mut sources) = (Input::new(&mut body, version, memory_bytes_max), Vec::new());

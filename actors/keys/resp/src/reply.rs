@@ -47,7 +47,7 @@ pub enum Reply {
     Verbatim([u8; 3], Vec<u8>),
 }
 
-/// Where a reply is written.
+/// Destination of an encoded reply.
 pub trait Sink {
     /// Appends bytes of the protocol.
     fn frame(&mut self, bytes: &[u8]);

@@ -32,7 +32,7 @@ const LENGTH_BYTES: usize = 4;
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Call(Vec<u8>);
 
-/// What a client has sent.
+/// A parsed request of a client.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Request {
     /// A call with one word at least.
@@ -119,10 +119,6 @@ fn split_length(bytes: &mut &[u8]) -> Option<usize> {
 
 impl Parser {
     /// Consumes `input` up to the end of the next request, or all of it.
-    ///
-    /// # Errors
-    ///
-    /// [`ProtocolError`]
     pub fn next(&mut self, input: &mut &[u8]) -> Result<Option<Request>, ProtocolError> {
         while !input.is_empty() {
             let request = if self.missing > 0 { self.content(input)? } else { self.line(input)? };

@@ -76,10 +76,6 @@ impl Draws {
 
 impl Terms {
     /// The terms of a link, if it can have them.
-    ///
-    /// # Errors
-    ///
-    /// [`TargetError`], [`TermsError`]
     pub fn read(
         url: &str,
         status: RedirectStatus,

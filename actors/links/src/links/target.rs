@@ -15,10 +15,6 @@ pub struct Target(pub String);
 
 impl Target {
     /// Reads an address as people paste it. What is not ASCII behind the host is escaped.
-    ///
-    /// # Errors
-    ///
-    /// [`TargetError`]
     pub fn read(text: &str) -> Result<Self, TargetError> {
         url::normalize(text).map(Self).map_err(|error| match error {
             UrlError::Scheme => TargetError::Scheme,

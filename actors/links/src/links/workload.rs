@@ -38,7 +38,7 @@ enum Operation {
     Delete(LinkCode),
 }
 
-/// What is known of a code.
+/// Expected state of a short code.
 #[derive(Debug, Default)]
 struct Known {
     /// Who may have claimed it, and who has.

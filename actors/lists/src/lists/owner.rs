@@ -44,7 +44,7 @@ pub struct UserList {
     pub members: u32,
 }
 
-/// Who is on which list, and since when.
+/// The members of each list, with the time at which they were added.
 pub enum Members {}
 
 impl Table for Members {

@@ -59,7 +59,7 @@ struct Listing {
     members: BTreeMap<(ListId, UserId), Membership>,
 }
 
-/// What is known of a user and a list.
+/// Expected state of a user's membership in a list.
 #[derive(Clone, Copy, Debug, Default)]
 struct Membership {
     under_way: u32,

@@ -36,7 +36,7 @@ const _: () = assert!(ROUNDS_MAX * (LOAD_STEPS_MAX + 2) + 7 <= STEPS_MAX);
 /// Values of a facet that clients get.
 const FACET_VALUES: usize = 10;
 
-/// What the rounds of a search have learned.
+/// Hits that the rounds of a search have loaded or dropped so far.
 #[derive(Default)]
 struct Checked {
     results: BTreeMap<u64, Loaded>,

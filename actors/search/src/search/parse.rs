@@ -49,7 +49,7 @@ pub struct ParsedQuery {
     has_either: bool,
 }
 
-/// What stands between spaces or quotes.
+/// A part of a query, delimited by spaces or quotes.
 struct Part<'a> {
     text: &'a str,
     is_quoted: bool,

@@ -13,7 +13,7 @@ use social::follows::api::{AllFollowed, FollowerId};
 use crate::search::api::SearchError;
 use crate::search::index::{Hits, IndexQueries, IndexQuery, Keyword, Matcher, VIEW};
 
-/// What a caller may find.
+/// The audiences that a caller may search, and the users who are hidden from the caller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scope {
     pub is_private_only: bool,

@@ -15,7 +15,7 @@ const FUZZY_KEYS_MIN: [usize; 2] = [4, 9];
 /// Most runs of a word that has other spellings. More are an address or a path.
 const RESPELLED_RUNS_MAX: usize = 5;
 
-/// What stands between spaces or quotes.
+/// A term of a query, delimited by spaces or quotes.
 #[derive(Clone, Debug)]
 pub(super) struct Word {
     pub typed: String,

@@ -31,7 +31,7 @@ pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
     })
 }
 
-/// Who has searched for a text.
+/// Accounts that have searched for a text.
 #[derive(Debug, Default)]
 struct Accounts {
     /// For sure.

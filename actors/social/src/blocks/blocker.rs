@@ -25,7 +25,7 @@ impl Entity for Blocker {
     type Tables = (Rows<Blocked>, Rows<Muted>, Rows<BlockedBy>);
 }
 
-/// Whom the user blocks, and since when.
+/// Users whom this user blocks, with the time of the block.
 pub enum Blocked {}
 
 impl Table for Blocked {
@@ -35,7 +35,7 @@ impl Table for Blocked {
     type Row = Time;
 }
 
-/// Whom the user mutes, and since when.
+/// Users whom this user mutes, with the time of the mute.
 pub enum Muted {}
 
 impl Table for Muted {
@@ -45,7 +45,7 @@ impl Table for Muted {
     type Row = Time;
 }
 
-/// Who blocks the user.
+/// Users who block this user.
 pub enum BlockedBy {}
 
 impl Table for BlockedBy {

@@ -34,7 +34,7 @@ struct Bar {
     is_block: bool,
 }
 
-/// What is known of a bar.
+/// Expected state of a block or mute.
 #[derive(Debug, Default)]
 struct Known {
     /// Requests that are on their way.

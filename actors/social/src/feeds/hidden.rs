@@ -11,7 +11,7 @@ use crate::feeds::api::{AuthorFollowed, AuthorHidden, AuthorShown, AuthorUnfollo
 use crate::feeds::feed::{Feed, FollowedAuthors, is_followed};
 use crate::feeds::gaps;
 
-/// Who is hidden.
+/// Authors who are hidden from this feed.
 pub enum HiddenAuthors {}
 
 impl Table for HiddenAuthors {

@@ -39,7 +39,7 @@ impl Entity for Follower {
     );
 }
 
-/// Whom the user follows.
+/// Users whom this user follows.
 pub enum Follows {}
 
 impl Table for Follows {
@@ -49,7 +49,7 @@ impl Table for Follows {
     type Row = Since;
 }
 
-/// What has changed lately.
+/// Stream of recent changes.
 pub enum Changes {}
 
 impl Stream for Changes {

@@ -68,10 +68,6 @@ pub fn people(
 }
 
 /// Adds their profiles to users of a list. Those who have no account any more are left out.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn with_profiles(listed: &[ListedUser], cx: &mut Operating<'_>) -> Result<Vec<Person>, Stop> {
     let profiles = cx.ask_many_recent(listed.iter().map(|it| (it.user, Profile {})))?;
     let people = listed.iter().zip(profiles).filter_map(|(it, profile)| {

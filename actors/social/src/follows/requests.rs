@@ -21,7 +21,7 @@ use crate::notifications::api::{InboxId, Notify};
 /// Most requests answered by one command. Each is told to its user and to the inbox.
 pub(super) const PAGE: usize = 100;
 
-/// Whom the user has asked, with the request.
+/// Outgoing follow requests, by the requested user.
 pub enum Requested {}
 
 impl Table for Requested {
@@ -31,7 +31,7 @@ impl Table for Requested {
     type Row = Id;
 }
 
-/// Who has asked the user, with the request.
+/// Incoming follow requests, by the requesting user.
 pub enum Requests {}
 
 impl Table for Requests {
@@ -154,7 +154,7 @@ impl Answer<ListRequests> for Follower {
     }
 }
 
-/// What a user has decided.
+/// A user's answer to a follow request.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum Verdict {
     /// The other one follows.

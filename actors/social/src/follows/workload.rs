@@ -53,10 +53,6 @@ impl Following {
 }
 
 /// The users that a user follows.
-///
-/// # Errors
-///
-/// What went wrong.
 pub fn followed(view: &mut View<'_>, follower: UserId) -> Result<BTreeSet<UserId>, String> {
     let mut found = BTreeSet::new();
     let mut after = None;

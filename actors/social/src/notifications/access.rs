@@ -45,7 +45,7 @@ pub(super) struct Checked {
     is_visible: bool,
 }
 
-/// What a worker does with a delivery.
+/// Whether a worker still sends a delivery, and in which form.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Sendable {
     /// Sends it, with its notifications as they are now.
@@ -55,10 +55,6 @@ pub enum Sendable {
 }
 
 /// Brings a delivery up to date just before it is sent. The caller is its user.
-///
-/// # Errors
-///
-/// [`Stop`]
 pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable, Stop> {
     if probe::mutant!(DeliveryUnchecked) {
         return Ok(Sendable::Current(Box::new(delivery.clone()), People::new()));

@@ -132,10 +132,6 @@ impl Address {
     }
 
     /// The address in the form in which it is kept: domains and tokens have small letters.
-    ///
-    /// # Errors
-    ///
-    /// [`TargetError`]
     pub fn normalized(self) -> Result<Self, TargetError> {
         match &self {
             Self::WebPush { endpoint, p256dh, auth } => check_web_push(endpoint, p256dh, auth)?,

@@ -11,7 +11,7 @@ use crate::notifications::api::{
 use crate::notifications::template::{SUMMARY, Values};
 use crate::notifications::texts::{Texts, built_in, words};
 
-/// What has to be known to make a message of a delivery.
+/// Names, templates and origin that are needed to render a delivery.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
     /// The accounts that the delivery names, unless they are gone.

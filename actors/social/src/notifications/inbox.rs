@@ -66,7 +66,7 @@ impl Table for Items {
     type Row = Item;
 }
 
-/// Where each notification is.
+/// The position of each notification in [`Items`].
 pub enum Places {}
 
 impl Table for Places {
@@ -76,7 +76,7 @@ impl Table for Places {
     type Row = Id;
 }
 
-/// What the user was told, by digests of the keys.
+/// Digests of the keys of the notices received, for deduplication.
 pub enum Keys {}
 
 impl Table for Keys {
@@ -105,7 +105,7 @@ impl Table for KeyOrder {
     type Row = Id;
 }
 
-/// What has changed lately.
+/// Stream of recent changes.
 pub enum Changes {}
 
 impl Stream for Changes {

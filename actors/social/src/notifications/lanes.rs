@@ -320,7 +320,7 @@ impl Dispatcher {
     }
 }
 
-/// What a lane sends at once.
+/// Notifications that a lane sends in one delivery.
 pub(super) struct Parcel {
     pub(super) lane: DeliveryLane,
     pub(super) lines: Vec<Line>,

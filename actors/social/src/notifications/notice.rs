@@ -98,10 +98,6 @@ impl Notice {
     }
 
     /// Checks the limits.
-    ///
-    /// # Errors
-    ///
-    /// [`NoticeError`]
     pub fn check(&self) -> Result<(), NoticeError> {
         let bytes = [self.key.len(), self.group.len()];
         if let Some(bytes) = bytes.into_iter().find(|it| !(1..=KEY_BYTES_MAX).contains(it)) {

@@ -97,10 +97,6 @@ impl CategoryPreference {
 
 impl SetPreferences {
     /// Checks times and categories.
-    ///
-    /// # Errors
-    ///
-    /// [`PreferencesError`]
     pub fn check(&self) -> Result<(), PreferencesError> {
         let quiet = self.quiet.into_iter().flat_map(|it| [it.from, it.until]);
         if let Some(minute) = quiet.chain([self.digest_at]).find(|it| *it >= DAY_MINUTES) {

@@ -70,7 +70,7 @@ pub struct TemplateList {
 /// [`PLACEHOLDERS`] as people write them.
 pub const PLACEHOLDERS_NAMED: &str = "{name}, {second}, {others} and {excerpt}";
 
-/// What the placeholders of a template stand for.
+/// Values for the placeholders of a template.
 #[derive(Clone, Debug, Default)]
 pub struct Values<'a> {
     /// The latest actor.
@@ -92,10 +92,6 @@ enum Part<'a> {
 
 impl SetTemplate {
     /// Checks sizes and placeholders.
-    ///
-    /// # Errors
-    ///
-    /// [`TemplateError`]
     pub fn check(&self) -> Result<(), TemplateError> {
         let titles = [&self.one, &self.two, &self.many];
         if titles.into_iter().any(|it| it.trim().is_empty()) {

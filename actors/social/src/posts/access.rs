@@ -101,19 +101,11 @@ impl Reader {
     }
 
     /// Whether a post is deleted or taken down, or never was.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn is_gone(&self, of: PostRef, cx: &mut Operating<'_>) -> Result<bool, Stop> {
         Ok(self.find(of, cx)?.is_none())
     }
 
     /// Reads those of some posts that the reader may read.
-    ///
-    /// # Errors
-    ///
-    /// [`Stop::Suspended`]
     pub fn look_up(
         &mut self,
         posts: &[PostRef],
@@ -246,10 +238,6 @@ pub fn read_post(of: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop> 
 }
 
 /// Reads those of some posts that the caller may read.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn look_up(
     posts: &[PostRef],
     cx: &mut Operating<'_>,

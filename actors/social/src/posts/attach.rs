@@ -58,10 +58,6 @@ pub(super) fn attach(
 }
 
 /// Checks the numbers of attachments and of pictures.
-///
-/// # Errors
-///
-/// [`PublishError::AttachmentCount`], [`PublishError::PictureCount`]
 pub fn check(wanted: &[NewAttachment]) -> Result<(), PublishError> {
     if wanted.len() > ATTACHMENTS_MAX {
         return Err(PublishError::AttachmentCount { count: wanted.len() as u64 });

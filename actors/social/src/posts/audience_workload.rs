@@ -39,7 +39,7 @@ struct Known {
     mentioned: UserId,
 }
 
-/// What became of a share, and of its end.
+/// Outcomes of a share and of its removal.
 #[derive(Clone, Copy, Debug)]
 struct Shared {
     begun: Fate,

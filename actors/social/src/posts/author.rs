@@ -75,7 +75,7 @@ impl Table for Archive {
     type Row = Post;
 }
 
-/// Who follows the author.
+/// Followers of the author.
 pub enum Followers {}
 
 impl Table for Followers {
@@ -95,7 +95,7 @@ impl Table for PulledPosts {
     type Row = ();
 }
 
-/// What the author has done lately, as far as it is public.
+/// Stream of the author's recent public activity.
 pub enum Posted {}
 
 impl Stream for Posted {

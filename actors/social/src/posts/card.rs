@@ -57,19 +57,11 @@ pub struct PostCard {
 
 /// Makes cards of posts, in their order. A deleted post has none, nor has one that the caller may not read, or whose
 /// author has no account.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<PostCard>, Stop> {
     make_cards(posts, look_up(posts, cx)?, cx)
 }
 
 /// As [`cards`], but past the read cache: a post that was deleted a moment ago has none.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn current_cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<PostCard>, Stop> {
     make_cards(posts, current_posts(posts, cx)?, cx)
 }

@@ -127,10 +127,6 @@ impl PublishPost {
 }
 
 /// The accounts that a text mentions. A handle is only text if no account has it, or one of the two blocks the other.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn mentioned(text: &str, cx: &mut Operating<'_>) -> Result<Vec<Mention>, Stop> {
     let owners = cx.ask_many(mentions(text).into_iter().map(|it| (it, FindOwner {})))?;
     let owners: Vec<HandleOwner> = owners.into_iter().flatten().collect();

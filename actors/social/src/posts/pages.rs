@@ -10,7 +10,7 @@ use crate::posts::api::{Attachment, AuthorId, Authors, PostId, Posts, PostsPage}
 /// Most pages read to fill one for a reader who may not see all. Behind them the answer has fewer posts than wanted.
 pub(super) const PAGES_READ_MAX: usize = 10;
 
-/// Which page of an author's posts is wanted.
+/// Request for a page of an author's posts.
 pub(super) struct Wanted {
     pub(super) author: UserId,
     pub(super) before: Option<PostId>,

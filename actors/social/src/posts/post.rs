@@ -181,10 +181,6 @@ impl PublishPost {
     }
 
     /// Checks the texts of a post.
-    ///
-    /// # Errors
-    ///
-    /// [`PublishError`]
     pub fn check(&self) -> Result<(), PublishError> {
         match self.body.chars().count() {
             // Pictures speak for themselves.

@@ -33,10 +33,6 @@ pub struct Engagement {
 
 /// Counts any number of posts: one question to each post, mostly answered from memory, and one to the reader's own
 /// reactions. Counts may be a second old; the reader's own reactions never are.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn engagement(
     posts: &[PostId],
     cx: &mut Operating<'_>,

@@ -46,7 +46,7 @@ impl Entity for ReactedPost {
     );
 }
 
-/// Who has reacted.
+/// Users who have reacted.
 pub enum Users {}
 
 impl Table for Users {
@@ -87,7 +87,7 @@ pub enum ThreadChange {
     Deleted,
 }
 
-/// What has changed lately.
+/// Stream of recent changes.
 pub enum Changes {}
 
 impl Stream for Changes {

@@ -26,7 +26,7 @@ impl Entity for Board {
     type Tables = (Rows<Leaders>,);
 }
 
-/// What is on the board, as it was told last.
+/// Subjects on the board, as last reported.
 pub enum Leaders {}
 
 impl Table for Leaders {

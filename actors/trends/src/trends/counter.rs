@@ -35,7 +35,7 @@ impl Entity for Counter {
     type Tables = (Rows<Voters>,);
 }
 
-/// Who has used the hashtag, by day.
+/// Users of the hashtag, by day.
 pub enum Voters {}
 
 impl Table for Voters {

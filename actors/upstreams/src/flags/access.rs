@@ -7,10 +7,6 @@ use crate::flags::api::{FLAGS_SCOPE, ListFlags, ReadFlag, SetFlag};
 use crate::upstreams::api::CatalogId;
 
 /// The flag with a key, or all of them, as far as the caller may evaluate them. They come from the cache of the node.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
 pub fn visible_flags(
     key: Option<&str>,
     api_key: Option<&ApiKey>,

@@ -71,10 +71,6 @@ impl Default for FunctionSettings {
 
 impl FunctionSettings {
     /// Checks the name of a function and these settings.
-    ///
-    /// # Errors
-    ///
-    /// [`FunctionError::Invalid`]
     pub fn check(&self, name: &str) -> Result<(), FunctionError> {
         need(is_name(name), "name", NAME)?;
         let fits = self.encoded(Release::NEWEST).len() <= SETTINGS_BYTES_MAX;

@@ -41,7 +41,7 @@ impl Table for Current {
     });
 }
 
-/// What each name stood for before its last change.
+/// Each upstream as it was before its last change.
 pub(super) enum Previous {}
 
 impl Table for Previous {

@@ -32,10 +32,6 @@ from_invalid!(UpstreamError);
 
 impl SetUpstream {
     /// Checks all fields.
-    ///
-    /// # Errors
-    ///
-    /// [`UpstreamError::Size`], [`UpstreamError::Invalid`]
     pub fn check(&self) -> Result<(), UpstreamError> {
         let uncounted = self.routes.len() * UNCOUNTED_BYTES;
         if self.encoded(Release::NEWEST).len() - uncounted > UPSTREAM_BYTES_MAX {

@@ -12,7 +12,7 @@ use crate::drive::reconcile::moves::Moves;
 use crate::drive::reconcile::trees::{Sides, covers, split};
 use crate::drive::reconcile::{Attributes, Base, Excluded, Item, Side, Tree, key, subtree, take};
 
-/// What has to be done at a path of one side.
+/// One step of a plan, at a path of one side.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Action {
     /// The side.
@@ -23,7 +23,7 @@ pub struct Action {
     pub step: Step,
 }
 
-/// What an action does.
+/// Kind of an action, with its arguments.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Step {
     /// Creates a folder.

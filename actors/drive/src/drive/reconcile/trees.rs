@@ -37,7 +37,7 @@ pub struct Item {
     pub is_shared: bool,
 }
 
-/// Where an action takes place. It is the index of a pair.
+/// The device or the drive. It is the index of a pair.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Side {
     /// In the folder of the device.

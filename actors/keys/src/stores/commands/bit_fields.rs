@@ -27,7 +27,7 @@ enum Change {
     Increment(i64),
 }
 
-/// What becomes of a number that does not fit into its field.
+/// Overflow policy for a number that does not fit into its field.
 #[derive(Clone, Copy)]
 enum Overflow {
     Wrap,

@@ -51,7 +51,7 @@ pub struct Command {
     pub(super) run: Option<Handler>,
 }
 
-/// Which words of a call are keys.
+/// Positions of the keys among the words of a call.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Keys {
     /// First, last and step. A negative last one counts from the end; a first one of 0 means none.

@@ -31,7 +31,7 @@ struct Library<'a> {
     functions: Vec<Function>,
 }
 
-/// What becomes of the stored libraries when others are added.
+/// Treatment of the stored libraries when others are added.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Policy {
     /// All stay.

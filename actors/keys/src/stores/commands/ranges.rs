@@ -15,7 +15,7 @@ use crate::stores::partition::ordered::{NAME_AT, Row, Window};
 use crate::stores::partition::rows::{Collection, Raw, Type};
 use crate::stores::partition::tx::Tx;
 
-/// What the bounds of a range are.
+/// Kind of the bounds of a range.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum By {
     Rank,

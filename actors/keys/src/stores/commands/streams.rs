@@ -23,7 +23,7 @@ const TRIM_AT_ONCE_MAX: usize = 100;
 
 pub(super) type StreamEntry = (Position, Element);
 
-/// What is trimmed.
+/// Trimming options of a stream.
 struct Trim {
     /// Most entries that stay.
     length_max: u64,

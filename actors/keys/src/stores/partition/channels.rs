@@ -24,7 +24,7 @@ const COUNT_MASK: u64 = u32::MAX as u64;
 /// Most nodes with subscribers: they are in the head.
 const LISTENERS_MAX: usize = 250;
 
-/// What a turn tells other nodes when it ends.
+/// Messages and key events that a turn publishes to other nodes when it ends.
 #[derive(Default)]
 pub(crate) struct Outgoing {
     messages: Vec<(Audience, Binary, Blob)>,

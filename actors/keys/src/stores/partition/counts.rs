@@ -28,7 +28,7 @@ pub(super) struct Counts {
     is_changed: bool,
 }
 
-/// What a span is found by.
+/// Key or rank by which a span is looked up.
 #[derive(Clone, Copy)]
 pub(super) enum Target<'a> {
     /// The key of a row, without its collection and part.

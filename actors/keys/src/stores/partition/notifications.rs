@@ -12,7 +12,7 @@ const CHANGE_BYTES: usize = 100;
 /// refused for them. Source: what the other effects leave of a record.
 const NOTIFIED_BYTES_MAX: usize = 2_500_000;
 
-/// What has happened to a key.
+/// Effect of a call on a key.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum Effect {
     /// It was looked up in vain.

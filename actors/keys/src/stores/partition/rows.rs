@@ -89,7 +89,7 @@ impl Stream for Messages {
     type Item = Published;
 }
 
-/// What follows the collection in a key of [`Elements`].
+/// Tag that follows the collection in a key of [`Elements`].
 #[derive(Clone, Copy)]
 pub enum Part {
     /// Hash, name: a field of a hash, a member of a set or sorted set.

@@ -116,7 +116,7 @@ pub struct Tx<'a> {
     pub(crate) blocked: Option<Blocked>,
 }
 
-/// What a call runs under.
+/// Connection state under which a call runs.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Session {
     /// The id of the connection, or 0 if the unit does not name it.

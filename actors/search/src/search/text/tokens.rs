@@ -70,7 +70,7 @@ pub struct Run {
     pub(super) chars: Vec<(char, Range<usize>)>,
 }
 
-/// What the index has a position for.
+/// A unit of text that has a position in the index.
 #[derive(Clone, Debug)]
 pub struct Token {
     /// Its normal form.
