@@ -117,7 +117,7 @@ impl Section {
         Self::Reports,
     ];
 
-    /// What it is called in cursors.
+    /// Its name in cursors.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Profile => "profile",

@@ -107,7 +107,7 @@ impl Collecting {
     }
 }
 
-/// What an export has, and how often.
+/// The items of an export, each with its count.
 fn export(owner: UserId, view: &mut View<'_>) -> Result<BTreeMap<Thing, u64>, String> {
     let (mut found, mut cursor) = (BTreeMap::new(), None);
     for _ in 0..PAGES_MAX {

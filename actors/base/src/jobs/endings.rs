@@ -15,7 +15,7 @@ use crate::jobs::partition::{
 };
 use crate::jobs::pieces::release_pieces;
 
-/// What is said of a job whose worker is gone.
+/// Error text of a job whose lease has expired.
 const LEASE_ENDED: &str = "the lease ended: the worker is gone, or did not extend it in time";
 
 /// Most jobs of which one command moves all that is known: its effects have to fit into half a record.

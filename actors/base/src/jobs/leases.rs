@@ -20,7 +20,7 @@ use crate::jobs::sweep::after;
 /// Most bytes of jobs in a [`Taken`]: a reply has 64,000. The longest job fits.
 const TAKEN_BYTES_MAX: usize = 60_000;
 
-/// What a job takes in a reply besides what it holds, in bytes, rounded up.
+/// Overhead of a job in a reply, in bytes, rounded up.
 const TAKEN_JOB_BYTES: usize = 200;
 
 impl Handle<Take> for Partition {

@@ -17,7 +17,7 @@ pub const PARTITIONS_SYSTEM: u8 = 8;
 /// Partitions of a queue of an account: one has one order, one window for duplicates and exact counts.
 pub const PARTITIONS_ACCOUNT: u8 = 1;
 
-/// What tells the queue of an account from its account, and a partition from its queue.
+/// Separates an account from its queue, and a queue from its partition.
 const SEPARATOR: char = ':';
 
 /// End of the name of a queue of an account that keeps an order.

@@ -134,7 +134,7 @@ impl Rule {
         })
     }
 
-    /// Which of the times of a period are meant, if the rule counts them.
+    /// The positions that the rule selects among the times of a period, if it selects by position.
     fn chosen(&self, count: usize) -> Vec<usize> {
         let place = |it: &i16| {
             let place = usize::from(it.unsigned_abs());

@@ -7,7 +7,7 @@ use jiff::civil::DateTime;
 use crate::schedules::api::{COUNT_MAX, CalendarTime, RULE_BYTES_MAX, ScheduleError};
 use crate::schedules::cron;
 
-/// What rules begin with in calendar files. People copy it, too.
+/// Prefix of rules in calendar files. People copy it, too.
 const PREFIX: &str = "RRULE:";
 
 /// Length of an `UNTIL` that is a date, in characters: the last run may be on that day.

@@ -57,7 +57,7 @@ impl Conversation {
 }
 
 impl DeliverChange {
-    /// What a stream keeps of it.
+    /// The form in which a stream stores it.
     pub(super) fn stored(&self) -> Self {
         Self { message: None, change: self.change.clone(), ..*self }
     }

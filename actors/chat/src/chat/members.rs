@@ -262,7 +262,7 @@ impl Member {
     }
 }
 
-/// What a user is in the conversation.
+/// A user's role in the conversation.
 pub(super) fn role_of(user: UserId, cx: &Cx<'_>) -> Option<ChatRole> {
     let member = cx.get::<Members>(&user).map(|it| it.role);
     member

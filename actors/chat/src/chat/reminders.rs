@@ -110,7 +110,7 @@ impl Conversation {
 }
 
 impl ChatMessage {
-    /// What a notification shows: the text, or else the files, with signs that read the same in every language.
+    /// Excerpt for a notification: the text, or else the files, with signs that read the same in every language.
     pub(super) fn excerpt(&self) -> String {
         if !is_blank(&self.body) {
             return excerpt(&self.body);

@@ -100,7 +100,7 @@ fn former_name<'a>(file: &'a Node, cx: &Cx<'_>) -> Option<&'a str> {
     file.entry.renamed.as_ref().filter(|it| cx.now().since(it.at) < SAVING_MAX).map(|it| &*it.from)
 }
 
-/// What editors call the backups that they keep.
+/// The names that editors give to their backups of a file.
 fn backup_names(name: &str) -> [String; 3] {
     let stem = name.rsplit_once('.').map_or(name, |it| it.0);
     [format!("{name}~"), format!("{name}.bak"), format!("{stem}.bak")]

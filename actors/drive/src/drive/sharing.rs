@@ -352,7 +352,7 @@ fn remove_member(entry: EntryId, user: UserId, cx: &mut Cx<'_>) {
     cx.send(&InboxId(user), &notice(cx.key().0, entry).withdrawn());
 }
 
-/// What a new member is told, without the name.
+/// The notice for a new member, without the name.
 fn notice(owner: UserId, entry: EntryId) -> Notice {
     let link = Some(format!("/drive?share={}", ShareKey::of(owner, entry)));
     Notice { actor: Some(owner), link, ..Notice::new("drive_share", entry.to_string()) }

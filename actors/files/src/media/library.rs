@@ -24,7 +24,7 @@ use crate::media::uses::{FileUses, Uses};
 /// Most files deleted by one command.
 const PAGE: usize = 100;
 
-/// What a file is called whose media type is unknown.
+/// Media type of a file whose type is unknown.
 const BYTES: &str = "application/octet-stream";
 
 /// The files of a user.

@@ -31,7 +31,7 @@ impl Size {
     pub const ALL: [Self; 5] =
         [Self::Avatar, Self::Small, Self::Medium, Self::Large, Self::Original];
 
-    /// What it is called in addresses.
+    /// Its name in addresses.
     pub fn name(self) -> &'static str {
         match self {
             Self::Avatar => "avatar",

@@ -8,7 +8,7 @@ use crate::media::api::{FileId, FileState, FileView, UnknownFileError, cache_tag
 use crate::media::library::{Cx, Files, Library, StoredFile, view};
 use crate::purges::api::{OrderPurge, PurgeLogId};
 
-/// What the owner reads as the `reason` of the file.
+/// The `reason` of the file, as its owner sees it.
 const REASON: &str = "A moderator has taken this file down.";
 
 /// Stops serving a file in all its forms, except as evidence, and refuses to attach it. A repeat changes nothing.

@@ -34,14 +34,14 @@ impl Found {
 }
 
 impl Object {
-    /// What clients call this version.
+    /// The name of this version for clients.
     pub fn version_name(&self) -> VersionName {
         if self.is_versioned { VersionName::Id(self.version) } else { VersionName::Null }
     }
 }
 
 impl Version {
-    /// What clients call it.
+    /// The name of a version for clients.
     pub(super) fn name(&self, key: &VersionKey) -> VersionName {
         match self {
             Self::Object(object) => object.version_name(),

@@ -207,7 +207,7 @@ impl Storing {
         Call::command(&OWNER, &AppendPart { upload, turn, offset, part })
     }
 
-    /// What a client learned of an upload.
+    /// Records a client's reply about an upload.
     fn learn_of_upload(&mut self, doing: &Doing, done: &Done) -> Result<(), String> {
         let fate = Fate::of(done);
         if let Doing::Begin(upload) = doing {

@@ -14,7 +14,7 @@ pub fn address_until(now: Time) -> u64 {
     seconds.next_multiple_of(ROUNDED_SECONDS)
 }
 
-/// What is signed of an address.
+/// The signed part of an address.
 pub fn signed_text(video: VideoId, until: u64) -> String {
     format!("video {video} {until}")
 }
@@ -24,7 +24,7 @@ pub fn address(video: VideoId, until: u64, signature: &str) -> String {
     format!("/video/{video}/{until}-{signature}/")
 }
 
-/// What a viewer key of a video is signed for.
+/// The subject for which a video's viewer key is signed.
 pub fn key_subject(video: VideoId) -> String {
     format!("/video/{video}/")
 }

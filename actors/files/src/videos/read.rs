@@ -151,7 +151,7 @@ impl Details {
         all.filter(|(_, it)| it.is_whole()).map(|((number, rendition), _)| (number, *rendition))
     }
 
-    /// What people are told.
+    /// The video as clients see it.
     pub(super) fn view(&self, cx: &Cx<'_>) -> VideoView {
         let plan = cx.get::<Plans>(&());
         let pictures = cx.get::<Results>(&TaskId::Pictures);

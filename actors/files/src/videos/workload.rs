@@ -268,7 +268,7 @@ fn check_tracks(
     holds(is_right, || format!("{video} has segments twice, or not all: {tracks:?}"))
 }
 
-/// What a worker makes of a task.
+/// The outcome that a simulated worker reports for a task.
 fn outcome(task: TaskId) -> Outcome {
     let track = |segments: usize| {
         let (codec, segment) = ("avc1.64001e".to_owned(), Segment { bytes: 1_000, ticks: 100 });

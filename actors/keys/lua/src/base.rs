@@ -7,7 +7,7 @@ use crate::machine::{Fault, Machine, Outcome};
 use crate::value::{Native, TableId, Value};
 use crate::{collector, compile, number};
 
-/// What it costs to set up the compiler.
+/// Cost of setting up the compiler.
 const COMPILER_STEPS: usize = 20_000;
 /// Most bytes of the name of a loaded source in an error, as in Lua.
 const CHUNK_NAME_BYTES_MAX: usize = 43;
@@ -131,7 +131,7 @@ fn load(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     Ok(loaded.unwrap_or_else(|error| vec![Value::Nil, error]))
 }
 
-/// What errors call a loaded source: by the second argument, or else by `default`.
+/// Name of a loaded source in errors: the second argument, or else `default`.
 fn chunk_name(vm: &Machine<'_>, it: &Arguments, default: &[u8]) -> Outcome<String> {
     let given = (!it.get(1).is_nil()).then(|| it.text(vm, 1)).transpose()?;
     let name = given.as_deref().unwrap_or(default);

@@ -10,7 +10,7 @@ use crate::value::{TableId, Text, Value};
 /// Deepest result. Whatever is deeper becomes an error within the reply, as in Redis.
 const DEPTH_MAX: usize = 100;
 
-/// What a script sees of the reply to a command.
+/// Converts the reply to a command into a Lua value.
 pub(crate) fn from_reply(vm: &mut Machine<'_>, reply: Reply) -> Outcome<Value> {
     vm.charge(4)?;
     let is_resp3 = vm.redis.protocol == Protocol::Resp3;
@@ -63,7 +63,7 @@ fn from_pairs(
     vm.tagged(tag, table)
 }
 
-/// What the client gets for the result of a script. It counts as memory of the run.
+/// Converts the result of a script into a reply, which counts as memory of the run.
 pub(crate) fn to_reply(vm: &mut Machine<'_>, value: &Value) -> Outcome<Reply> {
     nested(vm, value, 0)
 }

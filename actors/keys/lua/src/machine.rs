@@ -21,9 +21,9 @@ const FRAMES_MAX: usize = 20_000;
 const STACK_VALUES_MAX: usize = 1 << 18;
 /// Most calls through Rust that are under way (`pcall`, metamethods, comparators). Bounds the thread's stack.
 const NESTING_MAX: usize = 100;
-/// What it costs to hand arguments to a function of a library, and to take its results.
+/// Cost of passing arguments to a library function and taking its results.
 const NATIVE_STEPS: usize = 10;
-/// What it costs to put the text of an error together.
+/// Cost of formatting an error.
 const ERROR_STEPS: usize = 60;
 /// The steps between two yield points.
 const YIELD_STEPS: u64 = 10_000;

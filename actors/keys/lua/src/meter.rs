@@ -16,9 +16,9 @@ pub(crate) const STEP_BYTES: usize = 16;
 const COPY_STEP_BYTES: usize = 64;
 /// A block of this size comes from the operating system, and each of its pages faults.
 const FRESH_BYTES_MIN: usize = 1 << 20;
-/// What a string takes besides its bytes.
+/// Memory overhead of a string.
 const BUFFER_BYTES: usize = 64;
-/// What it costs to allocate and to free a string.
+/// Cost of allocating and freeing a string.
 const BUFFER_STEPS: usize = 6;
 
 /// The steps that are left, and the memory in use.

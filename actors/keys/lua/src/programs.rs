@@ -9,7 +9,7 @@ use crate::shebang;
 
 /// Most bytecode in the cache of a thread. Decoded, it takes about four times as much.
 const BYTES_MAX: usize = 4 << 20;
-/// What a program takes besides its bytecode.
+/// Memory overhead of a program, besides its bytecode.
 const PROGRAM_BYTES: usize = 128;
 
 /// Whether a source is a script or a library.

@@ -10,9 +10,9 @@ use crate::meter::STEP_BYTES;
 use crate::value::{Native, TableId, Value};
 use crate::{convert, globals};
 
-/// What a command costs, besides its words and its reply.
+/// Cost of a command, besides its words and its reply.
 const COMMAND_STEPS: usize = 80;
-/// What it costs to write a number for a command.
+/// Cost of formatting a number for a command.
 const NUMBER_STEPS: usize = 30;
 
 const CONSTANTS: [(&str, i64); 10] = [

@@ -4,7 +4,7 @@ use std::io::Read;
 
 use crate::error::{Error, ensure};
 
-/// What a string takes in memory besides its bytes.
+/// Memory overhead of a string.
 const STRING_BYTES: usize = 32;
 
 /// Most that LZF expands: three bytes stand for up to 264.

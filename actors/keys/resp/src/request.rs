@@ -227,7 +227,7 @@ fn error(reason: &str) -> ProtocolError {
 mod tests {
     use super::*;
 
-    /// What a parser makes of bytes that arrive in pieces of some size.
+    /// Parses bytes that arrive in pieces of some size.
     fn parse(bytes: &[u8], piece_bytes: usize) -> Vec<String> {
         let mut parser = Parser { is_authenticated: true, ..Parser::default() };
         let mut found = Vec::new();

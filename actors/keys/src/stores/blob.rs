@@ -77,7 +77,7 @@ impl Blob {
         self.inline.0.len() + self.chunks.iter().map(|it| it.bytes as usize).sum::<usize>()
     }
 
-    /// What it takes in a row or a message, in bytes, rounded up.
+    /// Its size in a row or a message, in bytes, rounded up.
     pub fn size(&self) -> usize {
         self.inline.0.len() + 16 * self.chunks.len() + 40
     }

@@ -12,7 +12,7 @@ pub const HOSTS_MAX: usize = 100;
 /// Longest name of a host, in bytes. Source: RFC 1035, 2.3.4.
 const HOST_BYTES_MAX: usize = 253;
 
-/// What bots have in their names, in small letters.
+/// Substrings of the names of bots, in lower case.
 const BOTS: [&str; 12] = [
     "bot",
     "crawl",

@@ -42,7 +42,7 @@ impl Reader {
         item != self.user.0 && self.history.dismissed.binary_search(&item).is_err()
     }
 
-    /// Which of some users are not recommended: they are hidden, have turned the reader away, or have opted out.
+    /// Those of some users who are not recommended: they are hidden, have rejected the reader, or have opted out.
     pub(super) fn excluded(
         &self,
         users: &BTreeSet<UserId>,

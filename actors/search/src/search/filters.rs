@@ -7,7 +7,7 @@ use entity::{Operating, Stop, Time};
 
 use crate::search::index::{IndexQuery, Keyword, Matcher};
 
-/// What may stand before the colon. Anything else is a word.
+/// Names of filters. Anything else before a colon is a word.
 const NAMES: [&str; 7] = ["after", "before", "during", "from", "has", "since", "until"];
 
 /// The filters of one query.

@@ -266,7 +266,7 @@ fn tag(word: &Word) -> Option<Clause> {
     Some(if word.is_prefix { Clause(prefixes.collect()) } else { Matcher::any(forms).into() })
 }
 
-/// What a leading minus excludes. Two hyphens begin an option, such as `--amend`, or are a dash.
+/// The text that a leading minus excludes. Two hyphens begin an option, such as `--amend`, or are a dash.
 fn without_minus(text: &str) -> Option<&str> {
     text.strip_prefix('-').filter(|it| !it.starts_with('-'))
 }

@@ -28,7 +28,7 @@ pub(super) fn caller(cx: &Operating<'_>) -> Option<UserId> {
 }
 
 impl Scope {
-    /// What is public, without hidden users.
+    /// The scope of public content, without hidden users.
     pub(super) fn public(cx: &mut Operating<'_>) -> Result<Self, Stop> {
         let Some(user) = caller(cx) else { return Ok(Self::default()) };
         let (hidden, followed) =

@@ -65,7 +65,7 @@ impl Blocking {
     }
 }
 
-/// What stands between a user and another one.
+/// The block or mute between a user and another one.
 fn look(reader: UserId, user: UserId, view: &mut View<'_>) -> Result<Option<HiddenUser>, String> {
     let found = view.ask(&BlockerId(reader), &FindHidden { users: vec![user] })?;
     Ok(found.users.first().copied())

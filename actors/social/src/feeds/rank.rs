@@ -15,10 +15,10 @@ use entity::{Operating, Stop, Time};
 use crate::feeds::home_item::HomeItem;
 use crate::reactions::api::{ListOwn, Reaction, ReactorId};
 
-/// What twice as many reactions and comments are worth: people look at a feed a few times a day.
+/// Ranking bonus for twice as many reactions and comments: people look at a feed a few times a day.
 const REACTIONS_WORTH: Duration = Duration::from_hours(1);
 
-/// What twice as many of the reader's own reactions to the author are worth.
+/// Ranking bonus for twice as many of the reader's own reactions to the author.
 const AFFINITY_WORTH: Duration = Duration::from_hours(2);
 
 /// Puts the items of a page in the order of their ranks.

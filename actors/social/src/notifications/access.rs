@@ -91,7 +91,7 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
     Ok(Sendable::Current(Box::new(Delivery { lines, ..delivery.clone() }), people))
 }
 
-/// What the inbox of the caller knows of some lines.
+/// The current state of some lines in the caller's inbox.
 fn tracked(lines: &[&Line], cx: &mut Operating<'_>) -> Result<FoundNotifications, Stop> {
     if lines.is_empty() {
         return Ok(FoundNotifications::default());

@@ -120,7 +120,7 @@ impl Address {
         }
     }
 
-    /// What names it. A browser that makes new keys for an endpoint is the same one.
+    /// Its id. A browser that makes new keys for an endpoint keeps it.
     pub fn target(&self) -> TargetId {
         TargetId(match self {
             Self::WebPush { endpoint, .. } => digest(&["web_push", endpoint]),

@@ -95,7 +95,7 @@ pub struct Line {
 }
 
 impl Delivery {
-    /// What its payload is sealed for. It may hold a reset link, a code, or the secret of a subscription.
+    /// The purpose for which its payload is sealed. It may hold a reset link, a code, or the secret of a subscription.
     pub const PURPOSE: &str = "delivery";
 
     /// A mail with one notification to a made-up user, for previews and tests.

@@ -176,7 +176,7 @@ impl Dispatcher {
     }
 }
 
-/// What the user has set, or what holds without that.
+/// The user's preferences, or the defaults.
 pub(super) fn preferences(cx: &Cx<'_>) -> SetPreferences {
     cx.get::<Preferences>(&()).unwrap_or_default()
 }

@@ -45,7 +45,7 @@ pub(super) fn key_of(category: &Category, key: &str) -> Id {
 }
 
 impl Item {
-    /// What there is of a group with one notice, which has a number in its inbox.
+    /// The item of a group with one notice, which has a number in its inbox.
     pub fn new(notice: Notice, number: u64, at: Time) -> Self {
         let notification = NotificationId::of(&notice.category, &notice.group);
         let shown = key_of(&notice.category, &notice.key);

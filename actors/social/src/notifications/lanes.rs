@@ -144,7 +144,7 @@ impl LaneState {
         preferences.quiet_until(open).unwrap_or(open)
     }
 
-    /// What waits in the lane.
+    /// The lines that wait in the lane.
     fn lines(&self, lane: DeliveryLane, cx: &Cx<'_>) -> Vec<Line> {
         if self.held == 0 {
             return Vec::new();
@@ -341,7 +341,7 @@ impl Parcel {
         Self { lane: via, lines: vec![line], more: 0, urgency: Urgency::Urgent }
     }
 
-    /// What is sent to one device or address.
+    /// The delivery for one device or address.
     pub(super) fn delivery(
         &self,
         target: &Target,

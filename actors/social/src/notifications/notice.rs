@@ -85,13 +85,13 @@ impl Notice {
         }
     }
 
-    /// What takes it back.
+    /// The command that withdraws it.
     pub fn withdrawn(self) -> Withdraw {
         let Self { category, key, group, actor, .. } = self;
         Withdraw { category, key, group, actor }
     }
 
-    /// What replaces the excerpt of an earlier notice with the same key.
+    /// The command that replaces the excerpt of an earlier notice with the same key.
     pub fn reworded(self) -> Reword {
         let Self { category, key, group, excerpt, .. } = self;
         Reword { category, key, group, excerpt }

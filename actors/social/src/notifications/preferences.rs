@@ -89,7 +89,7 @@ impl Default for SetPreferences {
 }
 
 impl CategoryPreference {
-    /// What holds until the user says otherwise: list, devices, and the digest.
+    /// The default: list, devices, and the digest.
     pub fn usual(category: Category) -> Self {
         Self { category, in_app: true, push: true, mail: MailChoice::Digest, sms: false }
     }
@@ -113,7 +113,7 @@ impl SetPreferences {
         (names.len() == count).then_some(()).ok_or(PreferencesError::CategoryTwice)
     }
 
-    /// What holds for a category.
+    /// The effective preference for a category.
     pub(super) fn of(&self, category: &Category) -> CategoryPreference {
         let own = self.categories.iter().find(|it| it.category == *category);
         own.cloned().unwrap_or_else(|| CategoryPreference::usual(category.clone()))

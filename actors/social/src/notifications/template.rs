@@ -15,7 +15,7 @@ pub const SUMMARY: &str = "summary";
 /// The category of codes that confirm an address.
 pub const CODE: &str = "code";
 
-/// What stands for something in a template, in braces.
+/// Placeholders, which templates write in braces.
 pub const PLACEHOLDERS: [&str; 4] = ["name", "second", "others", "excerpt"];
 
 /// Sets the texts of a category in a language, for all users. They replace the built-in ones.

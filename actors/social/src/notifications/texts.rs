@@ -108,7 +108,7 @@ fn english(category: &str, has_actor: bool) -> Texts<'static> {
     }
 }
 
-/// What the site itself reports, and categories without texts.
+/// Texts for notices of the site itself, and for categories without texts.
 fn english_of_site(category: &str, has_actor: bool) -> Texts<'static> {
     match category {
         "poll_ended" if has_actor => same("A poll by {name} that you voted in has ended", ""),
@@ -193,7 +193,7 @@ fn korean(category: &str, has_actor: bool) -> Texts<'static> {
     }
 }
 
-/// What the site itself reports, and categories without texts.
+/// Texts for notices of the site itself, and for categories without texts.
 fn korean_of_site(category: &str, has_actor: bool) -> Texts<'static> {
     match category {
         "poll_ended" if has_actor => same("참여한 {name}님의 투표가 끝났습니다", ""),

@@ -147,7 +147,7 @@ impl Reader {
         Ok(user != of && !follows.into_iter().flatten().any(|it| it.is_followed))
     }
 
-    /// Which of some users are on the other side of a block.
+    /// Those of some users who are on the other side of a block.
     pub(super) fn blocked(
         &self,
         mut users: BTreeSet<UserId>,

@@ -8,7 +8,7 @@ use files::videos::api::{ReadVideo, VideoId, VideoState, VideoView};
 use crate::polls::api::{PollId, check_attachable};
 use crate::posts::api::{ATTACHMENTS_MAX, AttachedPicture, Attachment, PICTURES_MAX, PublishError};
 
-/// What is shown of a video before it is loaded, in the form of a blurred preview: black.
+/// Blurred preview of a video that is not loaded yet: black.
 const BLACK: &str = "000000";
 
 /// Something that an author attaches to a post.

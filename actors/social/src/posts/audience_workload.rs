@@ -154,7 +154,7 @@ fn reader(number: u64) -> UserId {
     UserId(Id(READERS_FROM + u128::from(number)))
 }
 
-/// What feeds get of an author.
+/// An author's posts as feeds get them.
 fn listed(view: &mut View<'_>, author: AuthorId) -> Result<Vec<PostView>, String> {
     let (mut listed, mut before) = (Vec::new(), PostId::MAX);
     loop {

@@ -48,7 +48,7 @@ pub struct Details {
 }
 
 impl Post {
-    /// What readers get.
+    /// The post as readers get it.
     pub(super) fn view(self, post: PostId) -> PostView {
         let view = PostView::new(post, self.body);
         let Some(details) = self.details else { return view };
@@ -82,7 +82,7 @@ impl Post {
         if self.is_public() { &self.body } else { "" }
     }
 
-    /// What is told of it when it is published.
+    /// The event of its publication.
     pub(super) fn published(&self, of: PostRef) -> PostPublished {
         let PostRef { author, post } = of;
         let (visibility, body) = (self.visibility(), self.public_body().to_owned());
@@ -203,7 +203,7 @@ impl PublishPost {
         }
     }
 
-    /// What is stored of it.
+    /// Its stored row.
     pub(super) fn row(self, custom: Option<Custom>) -> Post {
         let Self { body, reply_to, warning, mentions, visibility, quote, attachments } = self;
         let (edited_at, edits) = (None, 0);

@@ -32,7 +32,7 @@ impl Totals {
         }
     }
 
-    /// What everyone may know, with the number of comments.
+    /// The public counts, with the number of comments.
     pub(crate) fn with_comments(self, comments: u32) -> PostCounts {
         PostCounts { likes: self.likes, shares: self.shares, comments }
     }

@@ -111,7 +111,7 @@ impl Reacting {
         Ok(())
     }
 
-    /// What a user has reacted to, as both lists of the user say.
+    /// A user's reactions, according to both lists of the user.
     fn check_user(&self, user: UserId, view: &mut View<'_>) -> Result<BTreeSet<Triple>, String> {
         let mut listed = BTreeSet::new();
         for reaction in Reaction::ALL {
@@ -142,7 +142,7 @@ impl Reacting {
     }
 }
 
-/// Who has reacted to a post.
+/// The users who have reacted to a post.
 fn reactors(
     view: &mut View<'_>,
     post: PostId,

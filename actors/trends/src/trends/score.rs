@@ -11,7 +11,7 @@ pub const TREND_POINTS_MIN: u32 = 150;
 /// Hours in which a vote loses half of its weight: what an evening talks of has a quarter left at noon.
 const HALF_LIFE_HOURS: u32 = 8;
 
-/// What is left after 0 to 7 hours, in parts of 65,536: 2^(-hours / 8).
+/// Decay factor after 0 to 7 hours, in parts of 65,536: 2^(-hours / 8).
 const LEFT: [u64; HALF_LIFE_HOURS as usize] =
     [65_536, 60_097, 55_109, 50_535, 46_341, 42_495, 38_968, 35_734];
 
@@ -42,7 +42,7 @@ impl Score {
     }
 }
 
-/// What is left of some points after some hours.
+/// Points after some hours of decay.
 pub(super) fn aged(points: u32, hours: u32) -> u32 {
     let part = (u64::from(points) * LEFT[(hours % HALF_LIFE_HOURS) as usize]) >> 16;
     let halved = part.checked_shr(hours / HALF_LIFE_HOURS).unwrap_or(0);

@@ -15,7 +15,7 @@ type Cx<'a> = Context<'a, FlagCatalog>;
 /// Longest key, in characters.
 const KEY_CHARS_MAX: usize = 100;
 
-/// What an absent `targeting` takes in the layout. The stored total leaves it out, since older flags lack the field.
+/// Size of an absent `targeting` in the layout. The stored total leaves it out, since older flags lack the field.
 const NO_TARGETING_BYTES: u64 = 9;
 
 /// All flags; they are in a table.

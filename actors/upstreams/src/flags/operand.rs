@@ -99,7 +99,7 @@ impl Operand {
 
     /// Estimates its memory, in bytes.
     pub(super) fn bytes(&self) -> usize {
-        /// What every value takes, in bytes. It is fixed so that all platforms agree.
+        /// Base size of every value, in bytes. It is fixed so that all platforms agree.
         const OWN_BYTES: usize = 32;
 
         let content: usize = match self {

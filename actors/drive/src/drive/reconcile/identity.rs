@@ -90,7 +90,7 @@ impl<'a> Matching<'a> {
         pairs.filter(|it| it.at[Remote].is_some_and(|at| self.sides.trees[Remote][at].is_shared))
     }
 
-    /// What a side has under the agreed name of an item, wherever its folder is now.
+    /// The item that a side has under the agreed name, wherever its folder is now.
     pub(super) fn namesake(&self, side: Side, pair: &Pair<'a>) -> Option<(&'a str, &'a Item)> {
         let key = [self.folder(side, pair)?, split(pair.key).1].concat();
         self.sides.trees[side].get_key_value(&key).map(|(key, it)| (&**key, it))

@@ -9,7 +9,7 @@ use crate::drive::workload::{Device, World};
 /// Few, so that devices collide.
 const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
 
-/// What the names of the folders of customers begin with. Users only swap those, and add files to them.
+/// Prefix of the folders of customers. Users only swap those, and add files to them.
 const CUSTOMER: &str = "/customer";
 
 impl Device {

@@ -157,7 +157,7 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// What follows `LMPOP` and `ZMPOP`: the keys, one of two ends, and the count.
+    /// Arguments of `LMPOP` and `ZMPOP`: the keys, one of two ends, and the count.
     pub(crate) fn multi_pop(
         &mut self,
         up: &str,

@@ -14,11 +14,11 @@ use super::scripts::{NOT_BUSY, inputs, program, run};
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
 
-/// What the field of a library begins with, and that of a function.
+/// Prefixes of the fields of libraries and of functions.
 const LIBRARY: &[u8] = b"library:";
 const FUNCTION: &[u8] = b"function:";
 
-/// What the word with the SHA-1 begins with. Older rows lack that word.
+/// Prefix of the word with the SHA-1. Older rows lack that word.
 const SHA1: &str = "sha1=";
 
 /// Most steps of the body of a library: about half a second, as in Redis.

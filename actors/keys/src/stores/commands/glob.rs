@@ -56,7 +56,7 @@ fn class(mut pattern: &[u8], byte: u8) -> (bool, &[u8]) {
     }
 }
 
-/// What every match of a pattern begins with.
+/// The literal prefix that every match of a pattern has.
 pub(super) fn prefix(pattern: &[u8]) -> &[u8] {
     pattern.split(|it| b"*?[\\".contains(it)).next().unwrap_or_default()
 }

@@ -66,7 +66,7 @@ impl OpenGroup {
         tx.cx().put::<Groups>(&self.key, &self.it);
     }
 
-    /// What the keys of its consumers and its pending entries begin with.
+    /// Key prefix of its consumers and its pending entries.
     pub(super) fn prefix(&self) -> Raw {
         Raw::of(self.stream.id).with(self.it.id.to_be_bytes())
     }
@@ -200,7 +200,7 @@ impl OpenGroup {
     }
 }
 
-/// What `XREADGROUP` finds for each key.
+/// The result of `XREADGROUP` for each key.
 pub(super) fn read(
     tx: &mut Tx<'_>,
     reading: &Reading<'_>,

@@ -13,7 +13,7 @@ const COUNT: &str = "ERR Number of fields must be a positive integer";
 /// The latest expiry, in milliseconds since 1970. Source: Redis.
 const TIME_MS_MAX: u64 = (1 << 46) - 1;
 
-/// What is replied for a field.
+/// Replies for a field.
 const NO_FIELD: i64 = -2;
 const NO_EXPIRY: i64 = -1;
 const UNCHANGED: i64 = 0;

@@ -122,7 +122,7 @@ fn sorted(
     Ok(weighed.into_iter().map(|it| it.1).collect())
 }
 
-/// What a pattern names for an element: `#` the element, `a*b` a string, and `a*b->c` a field of a hash.
+/// Resolves a pattern for an element: `#` is the element, `a*b` a string, and `a*b->c` a field of a hash.
 fn look_up(tx: &mut Tx<'_>, pattern: &[u8], element: &[u8]) -> Option<Vec<u8>> {
     tx.spend_bytes(pattern.len() + element.len() + 40);
     if pattern == b"#" {

@@ -10,7 +10,7 @@ use super::rows::{
 use super::tx::{Cursor, Tx};
 use crate::stores::commands::args::size;
 
-/// What the rows of [`Deadlines`] for the fields of a key begin with. It is above every time.
+/// Key prefix of the rows of [`Deadlines`] for the fields of a key. It is above every time.
 pub(super) const FIELDS: u64 = u64::MAX;
 
 /// So many expired fields are removed even in a turn that is long.

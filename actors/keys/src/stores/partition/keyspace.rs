@@ -68,7 +68,7 @@ fn collection(value: &Value) -> Option<Collection> {
 }
 
 impl Tx<'_> {
-    /// What the rows of the keys of the selected database begin with.
+    /// Key prefix of the rows of the selected database.
     pub(crate) fn space(&self) -> Raw {
         Raw::of(self.head.database(self.session.database).space)
     }

@@ -5,7 +5,7 @@ use super::rows::{ID_BYTES, Raw, Record};
 use super::tx::Tx;
 use crate::stores::api::{Audience, Blob};
 
-/// What a change is expected to add to the effects of a turn besides its key, in bytes.
+/// Estimated overhead of a change in the effects of a turn, besides its key, in bytes.
 const CHANGE_BYTES: usize = 100;
 
 /// Most bytes of the notifications of a turn. The rest are dropped and their subscribers closed, so that no command is

@@ -12,7 +12,7 @@ use crate::stores::api::{
     ReadKeyObservers, TrackingLease,
 };
 
-/// What a key takes in an item besides its name, in bytes, rounded up.
+/// Overhead of a key in an item, besides its name, in bytes, rounded up.
 const KEY_BYTES: usize = 24;
 
 /// Most bytes of the invalidations of a turn. Above it, all keys are invalidated.

@@ -346,7 +346,7 @@ impl Collection {
         Self { id, kind, count: 0, added: 0, low, high, deleted, is_sparse: false }
     }
 
-    /// What the keys of a part of its elements begin with.
+    /// Key prefix of a part of its elements.
     pub(crate) fn part(&self, part: Part) -> Raw {
         Raw::of(self.id).with([part as u8])
     }
@@ -372,7 +372,7 @@ impl Collection {
 }
 
 impl Value {
-    /// What `TYPE` calls it.
+    /// Its name in the reply of `TYPE`.
     pub(crate) fn type_name(&self) -> &'static str {
         let Self::Collection(collection) = self else { return "string" };
         match collection.kind {

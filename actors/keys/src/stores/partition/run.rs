@@ -222,7 +222,7 @@ fn is_joinable(reply: &Blob, steps: u64) -> bool {
     is_small && reply.chunks.is_empty() && !reply.inline.0.starts_with(b"-")
 }
 
-/// What an outcome takes in a reply, in bytes, rounded up.
+/// Size of an outcome in a reply, in bytes, rounded up.
 fn size(outcome: &Outcome) -> usize {
     match outcome {
         Outcome::Reply(reply) | Outcome::Part { reply, .. } => reply.size(),

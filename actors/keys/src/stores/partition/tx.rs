@@ -28,7 +28,7 @@ const STEP_BYTES: usize = 4;
 /// A turn begins no further work above so many steps, and bytes of effects. So the batches of other nodes get their turn.
 const TURN_MAX: (u64, usize) = (2_000_000, 300_000);
 
-/// What a row takes in memory besides its key and content, in bytes.
+/// Memory overhead of a row, besides its key and content, in bytes.
 pub const ROW_BYTES: usize = 160;
 
 /// Steps between two yield points.
@@ -369,7 +369,7 @@ impl<'a> Tx<'a> {
     }
 }
 
-/// What a row takes in memory without its chunks, in bytes.
+/// Size of a row in memory without its chunks, in bytes.
 pub(crate) fn row_bytes(key: &Raw, row: &impl Stored) -> usize {
     ROW_BYTES + key.0.len() + inline_bytes(row)
 }

@@ -12,7 +12,7 @@ use crate::search::text::hangul::{dictionary_form, initials, keystrokes, without
 use crate::search::text::spelling::variants;
 use crate::search::text::{Analysis, GAP, Run, Script, folded, name_key, runs, tokens};
 
-/// What the keywords begin with that facets count.
+/// Prefixes of the keywords that facets count.
 pub const FACETS: [&str; 3] = [":kind:", ":author:", ":tag:"];
 
 /// The version of documents and their analysis. Raise it when they change: each index is then rebuilt while it serves.
@@ -21,7 +21,7 @@ pub const ANALYSIS: u16 = 4;
 /// The kinds whose first line is a title.
 const TITLED: [&str; 3] = ["drive", "file", "page"];
 
-/// What stands between the title of a page and the name of its site.
+/// Separators between the title of a page and the name of its site.
 const TITLE_SEPARATORS: [&str; 5] = [" | ", " - ", " – ", " — ", " · "];
 
 /// A text is analysed in pieces of about this size, because that takes many times its memory.

@@ -68,7 +68,7 @@ fn continues_cluster(it: char) -> bool {
             || matches!(it, '\u{FF9E}' | '\u{FF9F}' | '\u{1161}'..='\u{11FF}'))
 }
 
-/// What writers may leave out: the vowel points of Hebrew and Arabic, the tatweel, and skin tones.
+/// Whether writers may leave a character out: the vowel points of Hebrew and Arabic, the tatweel, and skin tones.
 fn is_optional(it: char) -> bool {
     is_ignorable(it)
         || matches!(it, '\u{591}'..='\u{5C7}' | '\u{610}'..='\u{670}') && is_combining_mark(it)
