@@ -11,7 +11,7 @@ use entity::transaction::{Order, Range};
 use crate::mixture::any_mixture;
 use crate::port::{Applied, Change, Engine, GroupId, Install, Mark, Row, Snapshot, State};
 
-/// An engine that can be stopped.
+/// Test fixture: an engine that can be reopened or crashed.
 pub trait Bench {
     /// The engine that runs now.
     fn engine(&self) -> &dyn Engine;

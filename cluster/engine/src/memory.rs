@@ -54,7 +54,7 @@ struct Group {
     damage: Option<String>,
 }
 
-/// What an apply found.
+/// The state before an apply, for undoing it.
 #[derive(Debug)]
 struct Before {
     generation: u32,

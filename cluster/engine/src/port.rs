@@ -45,7 +45,7 @@ pub struct Applied {
     pub detail: Bytes,
 }
 
-/// How a group was found, or is.
+/// State of a group in the engine.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum State {
     /// Its rows are those of its mark, but for changes above the mark that a replay repeats.
@@ -66,28 +66,17 @@ pub enum Pressure {
     Full,
 }
 
-/// Why an engine did not do what it was asked to. Nothing was changed, unless stated.
+/// Why an engine call failed. Nothing was changed, unless stated.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum EngineError {
     /// The rows of a group cannot be trusted. Others are not concerned.
-    Damaged {
-        /// The group.
-        group: GroupId,
-        /// What was found.
-        what: String,
-    },
+    Damaged { group: GroupId, what: String },
     /// The disk is full. An apply that only removes still passes while it can.
     Full,
     /// Nothing of the folder can be trusted. Set it aside, and install every group anew.
-    Unreadable {
-        /// What was found.
-        what: String,
-    },
-    /// The engine does nothing any more, and what it did last may have been lost. Open it again.
-    Failed {
-        /// What went wrong.
-        what: String,
-    },
+    Unreadable { what: String },
+    /// The engine has stopped, and its last writes may be lost. Open it again.
+    Failed { what: String },
 }
 
 /// The applied state of all groups of a node.
@@ -95,7 +84,7 @@ pub trait Engine: Send + Sync {
     /// Every group there is, in order.
     fn groups(&self) -> Vec<(GroupId, State)>;
 
-    /// How a group is; none when nothing was ever applied to it.
+    /// The state of a group; none when nothing was ever applied to it.
     fn state(&self, group: GroupId) -> Option<State>;
 
     /// Applies to several groups with one write. For each group rows and mark change together; the
@@ -149,7 +138,7 @@ pub trait Engine: Send + Sync {
     /// `Failed`.
     fn remove(&self, group: GroupId) -> Result<(), EngineError>;
 
-    /// Why it does nothing any more, if so: the node has to open it again.
+    /// The fatal error that has stopped the engine, if any. The node has to open it again.
     fn failure(&self) -> Option<String>;
 
     /// Whether applying is about to become slow. Costs a microsecond: ask before each batch.
@@ -178,7 +167,7 @@ pub trait Snapshot: Send {
     fn next_chunk(&mut self, bytes_max: usize) -> Result<Option<Vec<Row>>, EngineError>;
 }
 
-/// A generation in the making. Dropped, it leaves nothing that could be seen.
+/// A new generation that is being installed. Dropping it leaves nothing visible.
 pub trait Install: Send {
     /// Adds rows. They may come in any order; a later row replaces an earlier one.
     ///

@@ -116,7 +116,7 @@ impl Commit<'_> {
         Ok(Some(ends))
     }
 
-    /// The end of a record, and whether this attempt has to write it. The position moves on then.
+    /// Decides the outcome of a record, and whether this attempt has to write it. If so, it advances the position.
     fn judge(&self, record: &Record, at: &mut Position) -> (Completion, bool) {
         let Record { fence, time, .. } = *record;
         let is_ours = fence.activation == at.fence.activation;

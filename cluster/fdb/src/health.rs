@@ -14,7 +14,7 @@ const PROBE_PAUSE: Duration = Duration::from_secs(1);
 /// A probe that takes longer has been held back: the database throttles by delaying read versions.
 const THROTTLED_ABOVE: Duration = Duration::from_millis(250);
 
-/// How the database is doing. Counters begin with the node.
+/// Health of the database. Counters start with the node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Health {
     /// Why the database is unavailable: it is locked or foreign, or probes have failed for ten seconds.
@@ -66,7 +66,6 @@ impl Health {
 }
 
 impl Fdb {
-    /// How the database is doing.
     pub fn health(&self) -> Health {
         self.note(|it| *it)
     }

@@ -25,7 +25,7 @@ const HEARTBEAT: Duration = Duration::from_secs(1);
 /// Most rows that are fetched for one hint.
 const PREFETCHED_MAX: usize = 2_048;
 
-/// A shard as the node sees it that leads it, or means to. Its tasks end when it is dropped.
+/// Ledger of a shard on its leader, or on a node that is about to claim it. Its tasks end when it is dropped.
 pub struct FdbLedger {
     rows: CachedRows,
     /// Bounded by the executor's records in flight.

@@ -1,19 +1,11 @@
 //! Shards in `FoundationDB`. Their Raft groups only elect a leader then; the fence in the database gives safety.
 //!
-//! In reading order:
+//! Entry points:
 //!
-//! | module     | is                                                           |
-//! |------------|--------------------------------------------------------------|
-//! | [`port`]   | transactions and their errors, as far as they are used here  |
-//! | `layout`   | keys and values                                              |
-//! | `store`    | the rows of one cluster: registration, fences, pages of rows |
-//! | `commit`   | claims and commits, also those in doubt                      |
-//! | `log`      | records that are kept while a backup wants them              |
-//! | `ledger`   | the [`Ledger`](cluster::ledger::Ledger) of one shard         |
-//! | `reads`    | its fetches and barriers, in rounds                          |
-//! | `cache`    | rows and absences in memory                                  |
-//! | [`health`] | state and counters, for operators                            |
-//! | [`model`]  | the documented behaviour of the database, for simulations    |
+//! - [`Fdb`]: the rows of one cluster in a database
+//! - [`FdbLedger`]: the [`Ledger`](cluster::ledger::Ledger) of one shard
+//! - [`port`]: transactions and their errors, as far as they are used here
+//! - [`model`]: the documented behaviour of the database, for simulations
 
 mod cache;
 mod commit;

@@ -18,8 +18,8 @@ use crate::store::{Fdb, PAGE_BYTES, join, read_all, read_head, rest};
 const NUMBER_BYTES: usize = 2;
 
 impl Fdb {
-    /// Has the records behind an index kept for a target, until a time; `u64::MAX` ends the hold. Yields a position behind
-    /// which all are.
+    /// Retains the records after an index for a target, until a time; `u64::MAX` ends the hold. Returns a position
+    /// after which all records are in the log.
     ///
     /// # Errors
     ///

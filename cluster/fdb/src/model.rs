@@ -30,7 +30,7 @@ const MUTATION_BYTES: usize = 32;
 /// A read version is of use for so long.
 const VERSION_AGE_MAX: Duration = Duration::from_secs(5);
 
-/// How the database behaves.
+/// Latencies and faults of the simulated database.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Weather {
     /// How long a read takes. The first of a transaction takes twice that, with its read version.

@@ -51,9 +51,9 @@ pub trait Transaction: Send + Sync {
 /// Whether a read makes the commit conflict with later writes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Isolation {
-    /// It does.
+    /// It conflicts with them.
     Serializable,
-    /// It does not.
+    /// It adds no conflict range.
     Snapshot,
 }
 
@@ -66,7 +66,6 @@ pub struct Page {
     pub has_more: bool,
 }
 
-/// A change.
 #[derive(Clone, Debug)]
 pub enum Mutation {
     /// Writes a key.

@@ -95,10 +95,6 @@ impl Fdb {
     }
 
     /// Checks that the prefix is that of this cluster. A founder takes an empty one.
-    ///
-    /// # Errors
-    ///
-    /// [`RegisterError`]
     pub async fn register(&self, is_founder: bool) -> Result<(), RegisterError> {
         let (key, mut retry) = (cluster_key(&self.0.prefix), self.retry());
         let all = Range { limit: 1, ..prefixed(key[..key.len() - 1].to_vec()) };
@@ -148,10 +144,6 @@ impl Fdb {
     }
 
     /// As [`Fdb::rows`], from a key to the end of the shard.
-    ///
-    /// # Errors
-    ///
-    /// As there.
     pub async fn rows_from(&self, shard: ShardId, from: Vec<u8>) -> Result<Vec<Row>, Error> {
         self.rows(shard, &Range { from, to: END.to_vec(), order: Order::Up, limit: usize::MAX })
             .await

@@ -118,7 +118,7 @@ async fn listen(inner: &Arc<Inner>, connection: &Connection, node: NodeId) {
 async fn read(inner: &Inner, mut stream: RecvStream, node: NodeId) -> Result<(), String> {
     let mut frames = Frames::default();
     loop {
-        // A connection that ends is noticed, and mended, by the side that has something to send.
+        // The side that has something to send notices a lost connection, and reconnects.
         let Ok(Some(chunk)) = stream.read_chunk(READ_BYTES, true).await else { return Ok(()) };
         frames.push(&chunk.bytes);
         while let Some(message) = frames

@@ -16,7 +16,7 @@ use crate::identity::{UNASSIGNED, any_name, name};
 use crate::limits::{DOUBLE_MAX, QUESTION_BYTES_MAX, QUESTION_MAX};
 use crate::tls::proved;
 
-/// Asks the node at an address, and yields which one that is, and the answer.
+/// Sends a one-off request to an address. Returns the id of the node there, and its response.
 pub(crate) async fn ask(
     inner: &Inner,
     address: &str,
@@ -43,7 +43,7 @@ async fn exchange(connection: &Connection, question: Bytes) -> Result<Bytes, Str
     receive.read_to_end(QUESTION_BYTES_MAX).await.map(Bytes::from).map_err(|it| describe(&it))
 }
 
-/// Answers the one question that a node has connected for, in one of its lives.
+/// Answers the single request of a one-off connection.
 pub(crate) async fn answer(inner: &Arc<Inner>, connection: &Connection, node: NodeId, life: u64) {
     let answered = timeout(QUESTION_MAX, async {
         let (send, receive) = connection.accept_bi().await.ok()?;
@@ -73,8 +73,8 @@ async fn reply(
     send.finish().ok()
 }
 
-/// Address of another process that runs as this node. A killed process does not answer, or answers in its
-/// next life.
+/// Address of another process that runs as this node. A killed process does not answer, or answers with a new start
+/// number.
 async fn double(inner: &Inner, node: NodeId, life: u64) -> Option<SocketAddr> {
     if node == UNASSIGNED {
         return None;

@@ -22,7 +22,7 @@ use crate::limits::{HELLO_MAX, IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN};
 use crate::queue::Queue;
 use crate::tls::proved;
 
-/// Signs do not wait for messages.
+/// Stream priority of keep-alive probes, which must not queue behind messages.
 const SIGN_PRIORITY: i32 = 3;
 
 /// Why there is no connection to a peer that is still in peer discovery.
@@ -38,7 +38,7 @@ const ADDRESS_STAGGER: Duration = Duration::from_millis(250);
 #[derive(Default)]
 pub(crate) struct Outbox {
     queues: [Queue; Class::ALL.len()],
-    /// The life in which the peer last connected.
+    /// The start number with which the peer last connected.
     life: AtomicU64,
     /// Signals that the peer has restarted.
     anew: Notify,
@@ -46,7 +46,7 @@ pub(crate) struct Outbox {
 
 /// Why a connection is not used any more.
 enum ConnectionEnd {
-    /// The connection leads to a former life of the peer, which has restarted.
+    /// The peer has restarted since this connection was made.
     PeerRestarted,
     /// The connection was lost, with the reason.
     Lost(String),
@@ -57,7 +57,7 @@ impl Outbox {
         &self.queues[class as usize]
     }
 
-    /// The peer has connected in another life than before: what leads to the one before leads nowhere.
+    /// Signals that the peer has restarted, so that the connection to its former process is dropped.
     pub(crate) fn begins_anew(&self, life: u64) {
         self.life.store(life, Ordering::Release);
         self.anew.notify_one();
@@ -72,7 +72,7 @@ pub(crate) async fn keep(inner: Arc<Inner>, peer: NodeId, outbox: Arc<Outbox>) {
         let address = inner.address(peer);
         let met = tokio::select! {
             biased;
-            // An attempt waits longer and longer between its packets. Another one gets through at once.
+            // A pending attempt backs off between its packets, whereas a new one gets through at once.
             () = outbox.anew.notified() => {
                 attempt = 0;
                 continue;
@@ -218,7 +218,7 @@ fn can_reach(local: IpAddr, remote: IpAddr) -> bool {
     }
 }
 
-/// Why there is no connection, for people. TLS has an alert for each way to be the wrong peer.
+/// Explains a connection error for operators. Each kind of wrong peer has its own TLS alert.
 fn plain(error: &ConnectionError, label: &str) -> String {
     let is_alert = |code: TransportErrorCode, alerts: &[u8]| {
         alerts.iter().any(|it| code == TransportErrorCode::crypto(*it))
@@ -255,7 +255,7 @@ async fn resolve(address: &str) -> Result<Vec<SocketAddr>, String> {
     Ok(found.map_err(|error| format!("{address}: {error}"))?.collect())
 }
 
-/// Writes what waits, each class on a stream of its own, until one of them fails.
+/// Writes queued messages, each class on its own stream, until a stream fails.
 async fn serve(
     context: &NodeContext,
     connection: &Connection,
@@ -275,8 +275,8 @@ async fn serve(
     ConnectionEnd::Lost(why)
 }
 
-/// Waits until a sign has not arrived for [`IDLE_MAX`]. Where only the way there is cut, the peer is heard
-/// until the connection has ended at its side, and it would not count as idle here for long after that.
+/// Waits until no keep-alive probe has been acknowledged for [`IDLE_MAX`]. If only the outbound direction is cut, the
+/// peer is still heard until it closes its side, so QUIC's idle timeout would fire much later.
 async fn unheard(context: &NodeContext, connection: &Connection) {
     loop {
         context.sleep(KEEP_ALIVE).await;
@@ -286,8 +286,8 @@ async fn unheard(context: &NodeContext, connection: &Connection) {
     }
 }
 
-/// Waits until the peer has connected in another life than this one. The new life refuses packets for the
-/// former one, but hardly any are sent to a peer that has not answered for a while.
+/// Waits until the peer has connected with another start number. Its new process resets the old connection, but hardly
+/// any packets are sent to a peer that has not answered for a while.
 async fn peer_restarted(outbox: &Outbox, life: u64) {
     loop {
         outbox.anew.notified().await;
@@ -297,7 +297,7 @@ async fn peer_restarted(outbox: &Outbox, life: u64) {
     }
 }
 
-/// Sends a sign, and waits until it has arrived: a stream that ends before anything is on it.
+/// Sends a keep-alive probe, which is an empty stream, and waits until it is acknowledged.
 async fn sign(connection: &Connection) -> Option<()> {
     let mut stream = connection.open_uni().await.ok()?;
     stream.set_priority(SIGN_PRIORITY).ok()?;

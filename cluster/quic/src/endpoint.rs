@@ -31,7 +31,6 @@ use crate::tls::{TlsError, configs, named};
 pub struct Setup {
     /// Context of the node's tasks.
     pub context: NodeContext,
-    /// Identity of this node.
     pub identity: Identity,
     /// The random id of this node's disk, which tells it from the node of its number in another cluster.
     pub disk: u128,
@@ -43,14 +42,14 @@ pub struct Setup {
     pub addresses: Addresses,
     /// Called with every message and its sender. Must not block.
     pub deliver: Deliver,
-    /// Answers questions to this address.
+    /// Handles one-off requests.
     pub answer: Answer,
 }
 
 /// A datagram socket: [`system_socket`], or a simulated one.
 pub type Socket = Arc<dyn AsyncUdpSocket>;
 
-/// Answers a question that came to this address, of any node or program with the secret.
+/// Handles a one-off request from any node or program that has the secret.
 pub type Answer = Arc<dyn Fn(Requester, Bytes) -> BoxFuture<'static, Bytes> + Send + Sync>;
 
 /// Sender of a one-off request.
@@ -73,10 +72,6 @@ pub type Deliver = Arc<dyn Fn(NodeId, Bytes) + Send + Sync>;
 
 /// A socket of the system, in which [`SOCKET_BYTES`] may wait if the system lets them. Call it inside a
 /// tokio runtime.
-///
-/// # Errors
-///
-/// The operating system's error.
 pub fn system_socket(socket: UdpSocket) -> io::Result<Socket> {
     sockopt::set_socket_recv_buffer_size(&socket, SOCKET_BYTES)?;
     // Linux reports twice the requested size, and silently caps a request that is too large.
@@ -90,7 +85,7 @@ pub fn system_socket(socket: UdpSocket) -> io::Result<Socket> {
     TokioRuntime.wrap_udp_socket(socket)
 }
 
-/// The way to the other nodes. Clones share state.
+/// QUIC transport to the other nodes. Clones share state.
 #[derive(Clone)]
 pub struct Quic(pub(crate) Arc<Inner>);
 
@@ -118,7 +113,7 @@ pub(crate) struct Inner {
     pub(crate) peers: Shared<BTreeMap<NodeId, Arc<Outbox>>>,
 }
 
-/// Why there is no way to other nodes.
+/// Why the endpoint cannot start.
 #[derive(Debug)]
 pub enum StartError {
     /// An error of the operating system.
@@ -128,7 +123,7 @@ pub enum StartError {
 }
 
 impl Quic {
-    /// Opens the way. Call it as a part of the node.
+    /// Starts the endpoint. Call it in a task of the node.
     ///
     /// # Errors
     ///
@@ -139,7 +134,7 @@ impl Quic {
         let (server, client) = configs(&identity)?;
         let reset = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &identity.reset);
         let mut config = EndpointConfig::new(Arc::new(reset));
-        // Otherwise it would take packets of an earlier life for no packets at all.
+        // The same key after a restart, or the endpoint would discard packets of earlier connections without a reset.
         let (key, _) = identity.reset.split_first_chunk().expect("32 bytes");
         let key = u64::from_le_bytes(*key);
         config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(key)));
@@ -175,15 +170,11 @@ impl Quic {
     }
 
     /// The local address of the endpoint.
-    ///
-    /// # Errors
-    ///
-    /// The operating system's error.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.0.endpoint.local_addr()
     }
 
-    /// Proves itself with another certificate from now on. Connections that there are stay.
+    /// Uses another certificate for new connections. Existing ones stay open.
     ///
     /// # Errors
     ///
@@ -244,7 +235,7 @@ impl Transport for Quic {
     }
 }
 
-/// Runs what quinn does as tasks of the node.
+/// Runs quinn's tasks as tasks of the node.
 #[derive(Debug)]
 struct NodeRuntime(NodeContext);
 
@@ -266,7 +257,7 @@ impl Runtime for NodeRuntime {
     }
 }
 
-/// The connections of other nodes: one of each.
+/// The inbound connection of each peer.
 #[derive(Default)]
 pub(crate) struct Arrivals(Shared<BTreeMap<NodeId, Arrival>>);
 
@@ -279,14 +270,14 @@ struct Arrival {
 }
 
 impl Arrivals {
-    /// A node has connected: an older connection of it is over. Two processes that take turns under one
-    /// name are two nodes with one identity. Returns whether it has not been known in this life.
+    /// Registers a peer's connection, which replaces its older one. Two processes that alternate under one id are
+    /// duplicates of a node. Returns whether its start number is new.
     fn arrived(&self, node: NodeId, life: u64, connection: &Connection) -> bool {
         let arrival = Arrival { life, connection: connection.clone(), was_refused: false };
         let before = self.0.with(|arrivals| arrivals.insert(node, arrival));
         let Some(before) = before else { return true };
         let is_elsewhere = before.connection.remote_address() != connection.remote_address();
-        // One that was killed comes back where it was.
+        // A killed node restarts at the same address.
         if before.life != life && is_elsewhere && before.connection.close_reason().is_none() {
             tracing::error!(
                 peer = node.0,
@@ -299,7 +290,7 @@ impl Arrivals {
         before.life != life
     }
 
-    /// Where a node has connected from in another life than this one, and in which, unless that is over.
+    /// Address and start number of a node's open connection, if that has another start number than this one.
     pub(crate) fn other(&self, node: NodeId, life: u64) -> Option<(SocketAddr, u64)> {
         self.0.with(|arrivals| {
             let other = arrivals.get(&node).filter(|it| it.life != life)?;

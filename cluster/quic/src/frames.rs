@@ -6,25 +6,25 @@ use cluster::transport::MESSAGE_BYTES_MAX;
 /// Bytes of the length of a message, little-endian.
 const LENGTH_BYTES: usize = 4;
 
-/// A stream that holds no messages.
+/// A length prefix above the limit of a message.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct TooLong {
     /// What the other side claims, in bytes.
     pub(crate) bytes: usize,
 }
 
-/// Takes messages out of what comes on a stream.
+/// Decodes length-prefixed messages from a stream.
 #[derive(Default)]
 pub(crate) struct Frames(BytesMut);
 
-/// Adds the length of a message, as it stands before it.
+/// Appends the length prefix of a message.
 pub(crate) fn put_length(to: &mut BytesMut, message: &Bytes) {
     let length = u32::try_from(message.len()).expect("checked when it was sent");
     to.extend_from_slice(&length.to_le_bytes());
 }
 
 impl Frames {
-    /// More has come.
+    /// Buffers bytes from the stream.
     pub(crate) fn push(&mut self, chunk: &[u8]) {
         self.0.extend_from_slice(chunk);
     }

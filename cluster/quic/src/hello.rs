@@ -51,7 +51,7 @@ struct Welcome {
 pub(crate) enum Purpose {
     /// Messages to a node.
     Messages = 0,
-    /// A question to the node at an address, whichever it is.
+    /// A one-off request to whichever node is at an address.
     Question = 1,
 }
 
@@ -73,21 +73,18 @@ pub(crate) enum CloseReason {
     Foreign = 6,
 }
 
-/// Why there is no conversation.
+/// Why the handshake failed.
 #[derive(Debug)]
 pub(crate) enum HelloError {
     /// The peer sent an unexpected message.
     Malformed,
     /// There is no version that both speak.
     Version {
-        /// Theirs.
         theirs: (u16, u16),
     },
     /// The peer is not the node that has its number in this cluster.
     Foreign,
-    /// The connection.
     Read(ReadExactError),
-    /// The connection.
     Write(WriteError),
 }
 
@@ -154,7 +151,7 @@ impl Welcome {
     }
 }
 
-/// Says hello to `peer`, and yields in which life it is.
+/// Sends the hello to `peer`, and returns its start number.
 pub(crate) async fn say(
     inner: &Inner,
     peer: NodeId,
@@ -171,7 +168,7 @@ pub(crate) async fn say(
     Ok(welcome.life)
 }
 
-/// Reads the hello of `peer`, and answers with this node's life.
+/// Reads the hello of `peer`, and answers with this node's start number.
 pub(crate) async fn hear(
     inner: &Inner,
     peer: NodeId,

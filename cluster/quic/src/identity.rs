@@ -32,20 +32,19 @@ pub struct Authority {
     trusted: Vec<CertificateDer<'static>>,
 }
 
-/// A node, as it proves itself to others.
+/// Certificate and keys with which a node authenticates.
 pub struct Identity {
-    /// Which node.
     pub node: NodeId,
     pub(crate) label: String,
     pub(crate) certificate: CertificateDer<'static>,
     pub(crate) key: PrivateKeyDer<'static>,
     pub(crate) trusted: Vec<CertificateDer<'static>>,
-    /// What its socket signs resets with: the same after a restart, so that others learn at once that
-    /// their connections are over.
+    /// Key for stateless resets. It is the same after a restart, so that peers learn at once that their connections are
+    /// dead.
     pub(crate) reset: [u8; DIGEST_BYTES],
 }
 
-/// Why there is no authority, or no identity.
+/// Why an authority or an identity cannot be created.
 #[derive(Debug)]
 pub enum IdentityError {
     /// The secret is shorter than [`SECRET_BYTES_MIN`] bytes.
@@ -59,10 +58,6 @@ pub enum IdentityError {
 
 impl Authority {
     /// The authority of a cluster, from its name and secret.
-    ///
-    /// # Errors
-    ///
-    /// [`IdentityError`]
     pub fn of(cluster: &str, secret: &[u8]) -> Result<Self, IdentityError> {
         if secret.len() < SECRET_BYTES_MIN {
             return Err(IdentityError::SecretShort { bytes: secret.len() });
@@ -92,10 +87,6 @@ impl Authority {
     }
 
     /// Like [`Authority::issue`], but the certificate is valid for `ttl`.
-    ///
-    /// # Errors
-    ///
-    /// See [`Authority::issue`].
     pub fn issue_for(
         &self,
         node: NodeId,
@@ -138,7 +129,7 @@ fn authority_key(cluster: &str, secret: &[u8]) -> Result<KeyPair, IdentityError>
     key_of(sha256(&[b"roost authority\0", cluster.as_bytes(), &[0], secret].concat()))
 }
 
-/// The key that these bytes are.
+/// Builds an Ed25519 key from its seed.
 pub(crate) fn key_of(bytes: [u8; DIGEST_BYTES]) -> Result<KeyPair, IdentityError> {
     /// What stands before the 32 bytes of an Ed25519 key in PKCS #8.
     const PKCS8: [u8; 16] = [
@@ -157,7 +148,7 @@ fn authority_params(label: &str) -> Result<CertificateParams, IdentityError> {
     Ok(params)
 }
 
-/// The cluster in names of nodes: its own may be too long, and is not to be seen on the network.
+/// The cluster's label in certificate names. Its real name may be too long, and must not appear on the network.
 fn label(cluster: &str) -> String {
     hex(&sha256(cluster.as_bytes())[..10])
 }

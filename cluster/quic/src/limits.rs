@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// Most bytes that wait for one peer on one stream. What comes on top is dropped, as a network would: a sender that
-/// must not lose it sends it again.
+/// Most bytes queued for one peer on one stream. Further messages are dropped, as a network would: senders resend what
+/// must not be lost.
 pub const QUEUE_BYTES_MAX: usize = 64 << 20;
 
 /// Bytes that are written at once.
@@ -58,19 +58,17 @@ pub const QUESTION_MAX: Duration = Duration::from_secs(30);
 /// node waits for it.
 pub const DOUBLE_MAX: Duration = Duration::from_secs(1);
 
-/// Longest datagram, in bytes, where the network takes it: it is found out how long it may be. quinn hands up to
-/// ten of them to the system at once, which takes no more than 65,507 bytes: of more nothing leaves, without an
-/// error. One call for each datagram would allow longer ones on loopback, and cost ten times the calls elsewhere.
+/// Upper bound for path MTU discovery, in bytes. quinn passes up to ten datagrams to the system in one call, and above
+/// 65,507 bytes in total they are dropped without an error. One call for each datagram would allow longer ones on
+/// loopback, and cost ten times the calls elsewhere.
 pub const DATAGRAM_BYTES_MAX: u16 = 6_500;
 
-/// Bytes that may wait in the socket until they are read. A buffer of the usual 208 KiB holds 25
-/// of the longest datagrams: what other nodes sent while this one had other things to do was dropped, all of it, and
-/// sent again after half a second.
+/// Receive buffer of the socket, in bytes. The usual 208 KiB hold 25 of the longest datagrams: a busy node would drop
+/// the rest, and their retransmission takes half a second.
 pub const SOCKET_BYTES: usize = 4 << 20;
 
-/// Bytes that are on their way at first, before it is known what the network carries. Trying how long a
-/// datagram may be must not fill it: on most networks such a datagram is lost, and nothing else would leave
-/// until that is noticed.
+/// Initial congestion window, in bytes. An MTU probe must not fill it: on most networks the probe is lost, and nothing
+/// else would be sent until that is noticed.
 pub const WINDOW_BYTES_FIRST: u64 = 10 * DATAGRAM_BYTES_MAX as u64;
 
 /// Most packets before they are acknowledged.

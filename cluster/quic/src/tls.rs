@@ -48,7 +48,7 @@ pub enum TlsError {
     Cipher(NoInitialCipherSuite),
 }
 
-/// How this node takes connections, and how it makes them.
+/// The server and client configurations of a node.
 pub(crate) fn configs(identity: &Identity) -> Result<(ServerConfig, ClientConfig), TlsError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut roots = RootCertStore::empty();
@@ -130,7 +130,7 @@ fn transport() -> TransportConfig {
     transport
 }
 
-/// The node that the other side of a connection has proved to be.
+/// The authenticated node id of a connection's peer.
 pub(crate) fn proved(peer: Option<Box<dyn Any>>, label: &str) -> Option<NodeId> {
     let chain = peer?.downcast::<Vec<CertificateDer<'static>>>().ok()?;
     named(chain.first()?, label)

@@ -25,7 +25,8 @@ struct State {
     snapshots: BTreeMap<u64, u64>,
     /// Up to where the log is to be purged.
     purge_upto: u64,
-    /// The target of the order before the last one. A purge waits that long for the members that are sent these entries.
+    /// The target of the purge before the last one. Members that are still being sent these entries may delay a purge
+    /// only that long.
     purge_overdue: u64,
 }
 
@@ -41,7 +42,7 @@ struct Accepted {
 const RECENT: Duration = Duration::from_millis(900);
 
 impl Acks {
-    /// An append is sent to a member under a vote. Returns up to where the member is known to have the log by then.
+    /// Records that an append is sent to a member under a vote. Returns its last known matching entry.
     pub(crate) fn append(&self, member: u64, vote: Vote) -> Option<LogId> {
         self.0.with(|state| {
             if state.vote.is_none_or(|before| before < vote) {
@@ -51,7 +52,7 @@ impl Acks {
         })
     }
 
-    /// A snapshot is sent to a member.
+    /// Records that a snapshot is sent to a member.
     pub(crate) fn snapshot(&self, member: u64, index: u64) {
         self.0.with(|state| state.snapshots.insert(member, index));
     }
@@ -74,7 +75,7 @@ impl Acks {
         });
     }
 
-    /// The log is to be purged up to an index.
+    /// Records the target of a purge.
     pub(crate) fn purge_ordered(&self, upto: u64) {
         self.0.with(|state| {
             (state.purge_overdue, state.purge_upto) =
@@ -92,13 +93,13 @@ impl Acks {
         self.0.with(|state| state.members.get(&member).and_then(|it| it.matched))
     }
 
-    /// What a member has said of its log counts no more: it is read from the start again.
+    /// Discards a member's acknowledgements, so that replication probes its log again.
     pub(crate) fn forget(&self, member: u64) {
         self.0.with(|state| state.members.remove(&member));
     }
 
-    /// Whether those that have accepted something lately, and have as much of the log as a member, are a quorum without it.
-    /// One whose disk hangs still answers heartbeats.
+    /// Whether the members that have acknowledged recently, and have as much of the log as this member, form a quorum
+    /// without it. The log counts because a member whose disk hangs still answers heartbeats.
     pub(crate) fn can_miss(&self, member: u64, me: u64, members: &Members, now: Moment) -> bool {
         self.0.with(|state| {
             let had = state.members.get(&member).and_then(|it| it.matched);

@@ -14,7 +14,7 @@ type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 const BEING_CHECKED: &str = "the log of this member is being checked";
 
 impl Group {
-    /// Answers what another member asks.
+    /// Handles a Raft request from another member.
     pub async fn answer(&self, question: Bytes) -> Bytes {
         let answered = self.answer_to(question).await;
         answered.unwrap_or_else(|error| Answer::Failed(error.to_string())).encode()
@@ -26,7 +26,7 @@ impl Group {
         if let Question::Transfer(_) = question {
             self.activate().await;
         } else if self.is_quiesced_leader() {
-            // Followers ask their leader only if something is amiss.
+            // Followers send requests to their leader only if something is wrong.
             self.end_quiescence().await;
         }
         Ok(match question {

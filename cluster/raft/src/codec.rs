@@ -8,7 +8,7 @@ use openraft::{EntryPayload, LogId as RaftLogId};
 
 use crate::proposal::{Entry, LeaderId, LogId, Members, Membership, Proposal, Vote};
 
-/// Bytes that are not what they should be.
+/// Bytes that cannot be decoded.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Malformed(
     /// What was expected.
@@ -31,7 +31,7 @@ impl From<Malformed> for io::Error {
 
 type Result<T> = std::result::Result<T, Malformed>;
 
-/// Most voters, learners and leavers of one group that are believed. Far above any real group.
+/// Most members of a group that the decoder accepts. Far above any real group.
 const MEMBERS_MAX: u32 = 256;
 
 const BLANK: u8 = 0;
@@ -100,7 +100,7 @@ pub(crate) fn put_entry(to: &mut Vec<u8>, entry: &Entry) {
     put_payload(to, &entry.payload);
 }
 
-/// How long that is at most, in bytes, unless it changes members: those are rare.
+/// Upper bound of an entry's encoded length, except for membership changes, which are rare.
 pub(crate) fn entry_bytes_most(entry: &Entry) -> usize {
     32 + proposal_bytes(&entry.payload)
 }
@@ -246,7 +246,7 @@ pub(crate) fn get_bytes(from: &mut Bytes) -> Result<Bytes> {
     if length > from.len() { Err(Malformed("bytes: cut short")) } else { Ok(from.split_to(length)) }
 }
 
-/// Nothing may be left.
+/// Fails if bytes are left over.
 pub(crate) fn finish(rest: &Bytes) -> Result<()> {
     if rest.is_empty() { Ok(()) } else { Err(Malformed("end: bytes are left")) }
 }

@@ -25,7 +25,6 @@ const SPANS_MAX: usize = 4;
 pub struct ShardReplica {
     /// This node's member of that group.
     pub group: Group,
-    /// The shard.
     pub shard: ShardId,
     /// How often the shard had migrated when it came to the group.
     pub epoch: u32,
@@ -72,7 +71,7 @@ impl ShardReplica {
         }
     }
 
-    /// Whether a position is behind all records that the shard will ever have in this group.
+    /// Whether a position is after all records that the shard will ever have in this group.
     pub fn ends_before(&self, position: Position) -> bool {
         epoch_and_index(position.index).0 > self.epoch
     }
@@ -94,8 +93,8 @@ impl ShardReplica {
         if is_whole { Ok(found) } else { Err(self.incomplete()) }
     }
 
-    /// Some of the records that took effect behind a position, and the position behind them; none if the log does not
-    /// reach back so far. May wait for the disk.
+    /// A batch of the records that took effect after a position, and the position after them; none if the log does not
+    /// reach back so far. May block on the disk.
     ///
     /// # Errors
     ///
@@ -147,7 +146,7 @@ impl ShardReplica {
 }
 
 impl Group {
-    /// Ends when something is applied after this call, or the member is gone.
+    /// Completes at the next apply, or when the member has stopped.
     pub fn next_apply(&self) -> impl Future<Output = ()> + use<> {
         self.machine().next_apply()
     }

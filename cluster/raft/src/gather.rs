@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cluster::slots::ShardId;
 use tokio::sync::Notify;
 
-/// The state that the writer of a log shares with its shards.
+/// Batching gate between the writer of a shared log and its shards. While it is closed, they hold small records back.
 #[derive(Default)]
 pub(crate) struct Gate {
     is_closed: bool,
@@ -55,7 +55,7 @@ impl Waiter {
         waits
     }
 
-    /// Notes that its record has left. A large one does so without asking.
+    /// Records that the shard's record was submitted. A large one bypasses the gate.
     pub(crate) fn leave(&mut self, gate: &mut Gate) {
         if self.since.take() == Some(gate.round) {
             gate.waiting.retain(|it| !Arc::ptr_eq(&it.1, &self.news));

@@ -34,11 +34,8 @@ use tasks::{Moment, NodeContext, Offload};
 
 /// Parts and settings of a member.
 pub struct Setup {
-    /// Which group.
     pub group: GroupId,
-    /// Which member of it.
     pub member: Member,
-    /// The way to the others.
     pub peers: Peers,
     /// The part of the group in the log of the node.
     pub storage: Storage,
@@ -46,7 +43,7 @@ pub struct Setup {
     pub engine: Arc<dyn Engine>,
     /// Runs blocking disk work.
     pub offload: Offload,
-    /// Time and sizes.
+    /// Timeouts and log retention.
     pub timing: Timing,
     /// Called on every change.
     pub watch: Watch,
@@ -72,11 +69,8 @@ pub enum GroupError {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Outcome {
     /// It has taken effect at this index of the log, here too.
-    Accepted {
-        /// The index.
-        index: u64,
-    },
-    /// The fence refused it: it has none.
+    Accepted { index: u64 },
+    /// The fence refused it, so it has no effect.
     Refused,
     /// No effect: another member leads.
     Elsewhere,
@@ -112,7 +106,7 @@ struct Inner {
 }
 
 impl Group {
-    /// Goes on from what log and engine hold. Call it as a part of the node.
+    /// Starts a member from its stored log and rows. Call it in a task of the node.
     ///
     /// # Errors
     ///
@@ -169,7 +163,7 @@ impl Group {
         Ok(group)
     }
 
-    /// Makes a group of members that are all empty. Does nothing to one that has begun already.
+    /// Initializes a group whose members are all empty. Does nothing if it is initialized already.
     ///
     /// # Errors
     ///
@@ -221,7 +215,7 @@ impl Group {
         None
     }
 
-    /// A node is back: its member is sent what it lacks now, not when it is time to try again.
+    /// Retries replication to a node that is up again, without waiting for the backoff.
     pub async fn resume_replication(&self, node: NodeId) {
         let members: Vec<_> = {
             let metrics = self.0.raft.metrics();
@@ -235,14 +229,13 @@ impl Group {
         }
     }
 
-    /// Up to where the log could be purged, but for what followers that are a little behind need; none
-    /// if it is.
+    /// The index up to which the log can be purged while retaining entries for slightly lagging followers; none if it
+    /// is purged that far.
     pub fn can_trim(&self) -> Option<u64> {
         self.can_purge(self.0.kept_entries)
     }
 
-    /// Up to where the log could be purged at all, with what followers that are behind might need; none
-    /// if it is.
+    /// The index up to which the log can be purged regardless of lagging followers; none if it is purged that far.
     pub fn can_forget(&self) -> Option<u64> {
         self.can_purge(0)
     }
@@ -279,7 +272,7 @@ impl Group {
         Changes { metrics, last }
     }
 
-    /// Ends. Returns when its tasks have.
+    /// Stops the member, and waits for its tasks to end.
     pub async fn stop(&self) {
         if !probe::mutant!(LogCheckOutlivesReplica) {
             self.0.gate.stop();
@@ -288,22 +281,18 @@ impl Group {
         self.0.machine.close().await;
     }
 
-    /// Which group.
     pub fn id(&self) -> GroupId {
         self.0.group
     }
 
-    /// Which member of it.
     pub fn member(&self) -> Member {
         self.0.member
     }
 
-    /// The node that it belongs to.
     pub fn context(&self) -> &NodeContext {
         &self.0.context
     }
 
-    /// The rows of the node.
     pub fn engine(&self) -> &Arc<dyn Engine> {
         &self.0.engine
     }
@@ -313,7 +302,7 @@ impl Group {
         &self.0.offload
     }
 
-    /// What has been applied here.
+    /// The applied state on this node.
     pub fn head(&self) -> Head {
         self.0.machine.head()
     }
@@ -339,12 +328,11 @@ impl Group {
         &self.0.receiver
     }
 
-    /// openraft's side of it.
     pub(crate) fn raft(&self) -> &Raft {
         &self.0.raft
     }
 
-    /// The way to another member.
+    /// A client for another member.
     pub(crate) fn client(&self, to: Member) -> MemberClient {
         self.0.clients.client(to)
     }
@@ -364,7 +352,7 @@ impl Group {
         &self.0.quiescence
     }
 
-    /// The end of its log, or of its rows if those go on.
+    /// The last log id, or the applied one if the rows are ahead of the log.
     pub(crate) fn last_log_id(&self) -> io::Result<Option<LogId>> {
         Ok(self.0.storage.last_log_id()?.max(self.head().applied))
     }
@@ -374,26 +362,25 @@ impl Group {
         &self.0.storage
     }
 
-    /// When it began; later than its node if it has failed since.
+    /// When this member started; later than its node if it was restarted.
     pub fn began(&self) -> Moment {
         self.0.began
     }
 
-    /// How it is doing.
     pub fn status(&self) -> Status {
         let metrics = self.0.raft.metrics();
         Status::of(self.0.group, self.0.member, &metrics.borrow_watched())
     }
 }
 
-/// News of a group's leader and members.
+/// Subscription to changes of a group's leader and members.
 pub struct Changes {
     metrics: WatchReceiverOf<Types, RaftServerMetrics<Types>>,
     last: RaftServerMetrics<Types>,
 }
 
 impl Changes {
-    /// Waits for news. Returns whether there can be more.
+    /// Waits for a change. Returns false once the member has stopped.
     pub async fn next(&mut self) -> bool {
         while self.metrics.changed().await.is_ok() {
             let current = Self::current(&self.metrics);
@@ -405,7 +392,7 @@ impl Changes {
         false
     }
 
-    /// The time of the last contact changes with every append, and is no news.
+    /// Leaves out the time of the last contact, which changes with every append.
     fn current(
         metrics: &WatchReceiverOf<Types, RaftServerMetrics<Types>>,
     ) -> RaftServerMetrics<Types> {
@@ -414,7 +401,7 @@ impl Changes {
         current
     }
 
-    /// Whether there will be no more: the member has ended, whatever it believed last.
+    /// Whether the member has stopped, whatever its last state was.
     pub fn have_ended(&mut self) -> bool {
         self.next().now_or_never() == Some(false)
     }

@@ -21,8 +21,7 @@ const PERIOD: Duration = Duration::from_millis(500);
 const POLLS: u32 = 4;
 
 impl Group {
-    /// Whether this member leads, as far as it knows. Nothing may be answered on its account: no quorum is
-    /// asked.
+    /// Whether this member leads, as far as it knows. Never serve a read on this alone: no quorum confirms it.
     pub fn believes_to_lead(&self) -> bool {
         self.leading_term().is_some()
     }
@@ -64,8 +63,8 @@ impl Group {
         self.log_end(self.raft().trigger().elect(true).await.map_err(|it| it.to_string()));
     }
 
-    /// Calls an election without a pre-vote, so within the lease of the leader: the caller knows that it
-    /// is down. Should it be alive after all, it loses its office, and nothing else.
+    /// Calls an election without a pre-vote, overriding the leader's lease: the caller knows that it is down. If it is
+    /// alive after all, it only loses leadership; safety is not affected.
     pub async fn force_election(&self) {
         if !self.gate().is_open() {
             return;

@@ -104,7 +104,7 @@ impl RaftLedger {
     }
 }
 
-/// A record on its way.
+/// A sealed record that is queued for proposal.
 type Handed = (Fence, Bytes);
 
 /// Proposes records in their order. Their number is bounded by the executor's records in flight.
@@ -134,8 +134,8 @@ async fn hand_over(
     }
 }
 
-/// Proposes a record. It comes back if the leader has lost touch with its quorum for now. Should one
-/// behind it be taken meanwhile, the fence refuses that one.
+/// Proposes a record. It is returned for a retry if the leader has lost contact with its quorum. If a later record is
+/// appended meanwhile, the fence refuses that one.
 async fn propose(
     group: &Group,
     (fence, bytes): Handed,
@@ -153,8 +153,7 @@ async fn propose(
     let on_outcome = move |outcome| {
         let completion = match outcome {
             Outcome::Accepted { .. } => Completion::Committed { fence },
-            // What is refused before it enters the log has no effect, nor has what the fence refuses
-            // behind it.
+            // A record that was refused before the log, or by the fence, has no effect.
             Outcome::Refused | Outcome::Elsewhere => Completion::Lost { fence },
             Outcome::Unknown => Completion::Unknown { fence },
             // When the ledger was dropped, there is no executor to take it back.

@@ -1,37 +1,13 @@
 //! Raft groups: replication of shards. The only crate that knows openraft.
 //!
-//! In reading order:
+//! Entry points:
 //!
-//! | module           | is                                                                 |
-//! |------------------|--------------------------------------------------------------------|
-//! | [`group`]        | member of a Raft group: replication and log compaction             |
-//! | `members`        | membership changes                                                 |
-//! | `leadership`     | current leader, its term, and loss of the quorum                   |
-//! | `quiescence`     | idle groups stop their heartbeats and timers                       |
-//! | [`ledger`]       | `Ledger` port on top of a group                                    |
-//! | [`shared_log`]   | ledgers of many shards on one group                                |
-//! | [`rows`]         | rows of one shard among those of its group                         |
-//! | [`machine`]      | state machine: checks the fence, applies rows to the engine        |
-//! | [`storage`]      | log storage: one group's part of the node's log                    |
-//! | [`export`]       | rows and records of a shard, for backups, views and migrations     |
-//! | [`stopped`]      | rows and records of a stopped node, for a recovery                 |
-//! | `status`         | status of a member: term, leader, log positions, lag               |
-//! | [`quorum_reads`] | proof for reads by the ends of a quorum's logs                     |
-//! | `reads`          | read index: proof by a quorum that a member led when a read began  |
-//! | `acks`           | what the members have acknowledged to their leader                 |
-//! | `returning`      | check of a member that begins again: whether its log went back     |
-//! | `presence`       | check whether a member follows its leader                          |
-//! | `network`        | append, vote and snapshot requests to other members                |
-//! | `answers`        | answers to these requests                                          |
-//! | `watchdog`       | timeouts for requests that may queue on a slow link                |
-//! | `commits`        | batching of commit notifications                                   |
-//! | [`snapshot`]     | snapshot transfer to members that are far behind                   |
-//! | [`peers`]        | request and response between nodes                                 |
-//! | `wire`           | wire format of Raft requests and responses                         |
-//! | `codec`          | binary encoding of openraft's values                               |
-//! | [`scheduler`]    | async runtime for openraft, on the tasks of a node                 |
-//! | [`proposal`]     | type configuration for openraft: proposals and results             |
-//! | [`timing`]       | heartbeat interval, election timeout, log retention                |
+//! - [`group`]: member of a Raft group
+//! - [`ledger`], [`shared_log`]: the `Ledger` port on top of a group, for one shard or for many
+//! - [`machine`], [`storage`]: state machine and log storage for openraft
+//! - [`quorum_reads`]: linearizable reads, proven by the log ends of a quorum
+//! - [`export`], [`stopped`]: rows and records of a running or a stopped replica
+//! - [`peers`]: request and response between nodes
 
 mod acks;
 mod answers;

@@ -48,7 +48,6 @@ pub type Watch = Arc<dyn Fn(&Changed<'_>) + Send + Sync>;
 /// A change of the state of a group.
 #[derive(Debug)]
 pub struct Changed<'a> {
-    /// Which group.
     pub group: GroupId,
     /// Index of the last entry applied.
     pub applied: u64,
@@ -59,7 +58,6 @@ pub struct Changed<'a> {
 /// An entry that was applied.
 #[derive(Debug)]
 pub struct Step {
-    /// Its index.
     pub index: u64,
     /// The term in which it was proposed, and by which member.
     pub reign: (u64, u64),
@@ -96,7 +94,7 @@ impl Head {
         to.into()
     }
 
-    /// What openraft wants to know of a snapshot that was taken here.
+    /// openraft's metadata for a snapshot of this state.
     pub(crate) fn meta(&self) -> SnapshotMeta {
         let last_membership = self.membership.clone();
         SnapshotMeta { last_log_id: self.applied, last_membership }
@@ -127,7 +125,7 @@ impl Head {
         self.applied.map_or(0, |it| it.index())
     }
 
-    /// Takes an entry in: what it comes to, and the record that takes effect, if one does.
+    /// Applies an entry to the head. Returns the verdict, and the record if it takes effect.
     pub(crate) fn take(&mut self, entry: Entry) -> io::Result<(Verdict, Option<Record>)> {
         self.applied = Some(entry.log_id);
         match entry.payload {
@@ -157,7 +155,7 @@ impl Head {
 }
 
 impl Machine {
-    /// Goes on from what the engine holds of a group.
+    /// Restores the state of a group from the engine.
     ///
     /// # Errors
     ///
@@ -186,7 +184,7 @@ impl Machine {
 
     /// Waits until an entry is applied, or one of a later leader.
     pub(crate) async fn reach(&self, entry: LogId) {
-        // The sender is here.
+        // Cannot fail: `self` owns the sender.
         self.0.head.subscribe().wait_for(|it| it.applied >= Some(entry)).await.map(drop).ok();
     }
 
@@ -195,7 +193,7 @@ impl Machine {
         async move { head.changed().await.unwrap_or_default() }
     }
 
-    /// Takes entries for applied that are not: for a mutant.
+    /// Marks entries as applied that are not. Only for a mutant.
     pub(crate) fn pretend(&self, applied: Option<LogId>) {
         self.0.head.send_modify(|head| head.applied = head.applied.max(applied));
     }
@@ -232,7 +230,7 @@ impl Machine {
         let changes = writes.map(change).collect();
         let (applied, detail) = (head.index(), head.encode());
         let (group, engine) = (inner.group, Arc::clone(&inner.engine));
-        // Another thread costs two switches on the way of each record: only what may wait for the disk goes there.
+        // Another thread costs two context switches per record, so only applies that may block on the disk go there.
         let may_wait = engine.pressure() != Pressure::None;
         let apply = move || engine.apply(vec![(group, Applied { changes, applied, detail })]);
         let written = if may_wait { inner.offload.run(apply).await? } else { apply() };
@@ -265,7 +263,7 @@ fn send_verdicts(verdicts: Vec<(Verdict, Option<ApplyResponder<Types>>)>) {
     }
 }
 
-/// Takes what is there, up to the limits, and waits only for the first.
+/// Waits for the first entry, then takes those that are ready, up to the limits.
 async fn next_batch<S>(entries: &mut S) -> io::Result<Vec<EntryResponder<Types>>>
 where
     S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
@@ -363,7 +361,7 @@ impl Machine {
         Ok(install)
     }
 
-    /// A view of the engine. What it shows need not be durable: only we purge, and look at that.
+    /// A view of the engine. It need not be durable: openraft never purges by itself, and our purges check durability.
     async fn take_snapshot(&self) -> io::Result<Snapshot> {
         let (group, engine) = (self.0.group, Arc::clone(&self.0.engine));
         let rows = self.0.offload.run(move || engine.snapshot(group)).await?;

@@ -30,8 +30,8 @@ use crate::snapshot::{self, Rows};
 use crate::watchdog::Watchdog;
 use crate::wire::{Answer, AppendAnswer, Question};
 
-/// How many appends to one member are on their way at once. One waits for the disk of the other in
-/// turn; without an end they get tiny, and cost twice the CPU.
+/// Most appends in flight to one member. They queue for the follower's disk; without a limit they get tiny, and cost
+/// twice the CPU.
 const APPENDS_IN_FLIGHT_MAX: usize = 3;
 
 /// Timeout for an append, apart from the time that it [queues](crate::watchdog). openraft suggests less than a
@@ -69,10 +69,10 @@ pub(crate) struct MemberClient {
     unanswered: Arc<Shared<Option<(Vote, LogId)>>>,
 }
 
-/// What goes in front of a question: group and member it is meant for.
+/// Length of a request's prefix: the target group and member.
 pub(crate) const ADDRESS_BYTES: usize = 12;
 
-/// Takes the address off a question: which group it is for, and which member of it.
+/// Splits the target group and member off a request.
 pub fn address(body: &mut Bytes) -> Option<(GroupId, Member)> {
     if body.len() < ADDRESS_BYTES {
         return None;
@@ -81,7 +81,7 @@ pub fn address(body: &mut Bytes) -> Option<(GroupId, Member)> {
     Some((group, Member::of(body.get_u64_le())))
 }
 
-/// What to answer for a member that is not here, perhaps not yet: silence would be waited for.
+/// The error response for a member that is not on this node, perhaps not yet. It spares the sender a timeout.
 pub fn not_here() -> Bytes {
     Answer::Failed("the node has no such Raft member".to_owned()).encode()
 }
@@ -108,7 +108,7 @@ impl MemberClient {
         Ok(answer)
     }
 
-    /// Asks what a member knows of another one that begins again: nothing, if it is of an earlier release.
+    /// Requests a member's report about a restarting member. A member of an earlier release reports nothing.
     pub(crate) async fn ask_report(&self, member: u64, last: Option<LogId>) -> Option<Report> {
         let question = Question::Return { member, last };
         let answer = self.answer(&question, REPORT_TIMEOUT).await.ok()?;
@@ -135,7 +135,7 @@ impl MemberClient {
         Answer::decode(answer).map_err(|malformed| Failure::from_string(malformed.to_string()))
     }
 
-    /// Nothing waits for the parts of a snapshot but they themselves, and small requests do not wait for entries.
+    /// Picks the lane, so that snapshot parts delay only each other, and small requests do not queue behind entries.
     fn lane(&self, question: &Question) -> Lane {
         match question {
             Question::Begin { .. } | Question::Rows { .. } | Question::End { .. } => {
@@ -245,8 +245,7 @@ pub(crate) fn strange() -> Failure {
     Failure::from_string("the response belongs to another request")
 }
 
-/// What has matched stays so: an append that contradicts that has overtaken the one before it, and counts as
-/// lost.
+/// Matched entries stay matched: an append that contradicts this was reordered, and counts as lost.
 fn in_order(
     matched: &mut Option<LogId>,
     answer: AppendResult<Types>,

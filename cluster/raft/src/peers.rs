@@ -26,7 +26,7 @@ pub enum Topic {
     LogEnds = 4,
 }
 
-/// The other nodes, as this node sees them. Clones share state.
+/// Request and response messaging with the other nodes. Clones share state.
 #[derive(Clone)]
 pub struct Peers(Arc<Inner>);
 
@@ -43,7 +43,7 @@ struct Inner {
 struct Calls {
     last: u64,
     waiting: BTreeMap<u64, Call>,
-    /// Sender and number of each question that this node is working on.
+    /// Sender and number of each request that this node is handling.
     in_progress: BTreeSet<(NodeId, u64)>,
 }
 
@@ -51,22 +51,19 @@ struct Call {
     to: NodeId,
     topic: Topic,
     answer: oneshot::Sender<Bytes>,
-    /// Whether the other node has confirmed, since the last inquiry, that it is working on the question.
+    /// Whether the other node has confirmed, since the last inquiry, that it is handling the request.
     is_in_progress: bool,
 }
 
-/// No answer came in time. Whether the question arrived is unknown.
+/// No response came in time. Whether the request arrived is unknown.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoAnswer;
 
 /// An incoming message that is not an answer.
 #[derive(Debug)]
 pub struct Incoming {
-    /// The sender.
     pub from: NodeId,
-    /// Its topic.
     pub topic: Topic,
-    /// Its payload.
     pub body: Bytes,
     /// Where an answer goes, if one is expected.
     pub question: Option<Question>,
@@ -83,9 +80,9 @@ pub struct Question {
 const NOTIFY: u8 = 0;
 const ASK: u8 = 1;
 const ANSWER: u8 = 2;
-/// A node that hears no other one calls. A call is not a sign of life: see the glossary.
+/// Probe from a node that hears no other one. It does not count as a heartbeat: see "call" in the glossary.
 const CALL: u8 = 3;
-/// Asks whether the question with this number is in progress.
+/// Asks whether the request with this number is in progress.
 const INQUIRY: u8 = 4;
 /// Confirms an inquiry.
 const IN_PROGRESS: u8 = 5;
@@ -94,14 +91,12 @@ const IN_PROGRESS: u8 = 5;
 const HEAD_BYTES: usize = 15;
 
 impl Peers {
-    /// The way from `me` to all others.
     pub fn new(me: NodeId, context: NodeContext, transport: Arc<dyn Transport>) -> Self {
-        // Numbers of an earlier life are not used again soon: a late answer must not fit.
+        // A random start, so that a late response to an earlier run of the node matches no request.
         let calls = Shared::new(Calls { last: context.seed() >> 16, ..Calls::default() });
         Self(Arc::new(Inner { me, context, transport, calls, is_alone: AtomicBool::new(false) }))
     }
 
-    /// This node.
     pub fn me(&self) -> NodeId {
         self.0.me
     }
@@ -116,7 +111,7 @@ impl Peers {
         self.send(to, lane, Head { kind: NOTIFY, topic: topic as u8, number: 0 }, body);
     }
 
-    /// Asks, and waits for the answer at most for `limit`, by this node's clock.
+    /// Sends a request, and waits at most `limit` for the response, by this node's clock.
     ///
     /// # Errors
     ///
@@ -132,7 +127,7 @@ impl Peers {
         self.begin(to, lane, topic, body).within(limit).await.ok_or(NoAnswer)?
     }
 
-    /// Sends a question, whose answer can be awaited in several steps.
+    /// Sends a request, whose response can be awaited in several steps.
     pub fn begin(&self, to: NodeId, lane: Lane, topic: Topic, body: &[u8]) -> Asked<'_> {
         let (answer, receiver) = oneshot::channel();
         let number = self.0.calls.with(|calls| {
@@ -144,18 +139,18 @@ impl Peers {
         Asked { peers: self, to, lane, number, receiver }
     }
 
-    /// Sends a question that the other node answers at once: where the logs of no groups end.
+    /// Sends a request that the other node answers at once: a quorum read of no groups.
     pub(crate) fn ping(&self, to: NodeId, lane: Lane) -> Asked<'_> {
         self.begin(to, lane, Topic::LogEnds, &[])
     }
 
-    /// Notes that this node works on a question, so that its sender can tell a slow answer from a lost one.
+    /// Registers a request as in progress, so that its sender can tell a slow response from a lost one.
     pub fn work_on(&self, question: Question) -> InProgress {
         self.0.calls.with(|calls| calls.in_progress.insert((question.from, question.number)));
         InProgress { peers: self.clone(), question }
     }
 
-    /// Answers a question.
+    /// Sends the response to a request.
     pub fn answer(&self, question: Question, body: &[u8]) {
         let Question { from, lane, number } = question;
         self.send(from, lane, Head { kind: ANSWER, topic: 0, number }, body);
@@ -176,8 +171,8 @@ impl Peers {
         self.0.transport.is_port_closed(of)
     }
 
-    /// This node hears no other: from now on it only calls, until it hears one. Anything else would have the
-    /// others wait for a node that does not hear their answers.
+    /// Marks this node as isolated: until it hears another node, it sends only calls. Other messages would make peers
+    /// wait for a node that cannot receive their responses.
     pub fn fall_silent(&self) {
         self.0.is_alone.store(true, Ordering::Relaxed);
     }
@@ -193,7 +188,7 @@ impl Peers {
         message.first() == Some(&CALL)
     }
 
-    /// Takes in what arrived from `from`. What is no message of ours is dropped.
+    /// Handles a message from `from`. A malformed one is dropped.
     pub fn receive(&self, from: NodeId, mut message: Bytes) -> Option<Incoming> {
         if message.len() < HEAD_BYTES {
             return None;
@@ -250,16 +245,16 @@ impl Peers {
     }
 }
 
-/// Beginning of a message.
+/// Header of a message.
 #[derive(Clone, Copy)]
 struct Head {
     kind: u8,
     topic: u8,
-    /// Number of the question; 0 if there is none.
+    /// Number of the request; 0 if there is none.
     number: u64,
 }
 
-/// A question that this node has sent. It is forgotten when this is dropped.
+/// A pending request to another node. Dropping it unregisters the request.
 pub struct Asked<'a> {
     peers: &'a Peers,
     to: NodeId,
@@ -280,7 +275,7 @@ impl Asked<'_> {
         (&mut self.receiver).await.map_err(|_given_up| NoAnswer)
     }
 
-    /// Asks the other node whether it is [working on](Peers::work_on) the question.
+    /// Asks the other node whether it is [working on](Peers::work_on) the request.
     pub fn inquire(&self) {
         self.peers.0.calls.with(|calls| {
             calls.waiting.entry(self.number).and_modify(|it| it.is_in_progress = false);
@@ -304,14 +299,14 @@ impl Drop for Asked<'_> {
     }
 }
 
-/// A question that this node is working on. Inquiries about it are confirmed until this is dropped.
+/// A request that this node is handling. Inquiries about it are confirmed until this is dropped.
 pub struct InProgress {
     peers: Peers,
     question: Question,
 }
 
 impl InProgress {
-    /// Answers the question, unless this node has stopped.
+    /// Sends the response, unless this node has stopped.
     pub fn answer(self, body: &[u8]) {
         if !self.peers.context().is_over() {
             self.peers.answer(self.question, body);

@@ -14,8 +14,8 @@ use crate::wire::{Answer, AppendAnswer, Question};
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Group {
-    /// Whether a member follows this leader in this moment, and what it has taken before is durable: it is asked to
-    /// take nothing. A node that answers whatever it is asked may do nothing all the same.
+    /// Whether a member follows this leader now, and its log is durable. It sends an empty append, because a node may
+    /// answer probes while its replica is stuck.
     pub async fn is_followed_by(&self, member: Member) -> bool {
         let vote = self.raft().metrics().borrow_watched().vote;
         let (prev_log_id, entries, leader_commit) = (None, Vec::new(), None);

@@ -12,7 +12,7 @@ use openraft::{ChangeMembers, EntryPayload, RaftTypeConfig};
 use crate::machine::Machine;
 use crate::scheduler::Scheduler;
 
-/// openraft's name for all of it.
+/// Type configuration for openraft.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Types;
 

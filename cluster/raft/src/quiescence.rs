@@ -30,7 +30,7 @@ impl Group {
         self.enter(|_| State::Leading);
     }
 
-    /// Has a follower expect no heartbeats for a while.
+    /// Suspends a follower's election timer for a while.
     pub fn quiesce_follower(&self, duration: Duration) {
         self.enter(|_| State::Following(self.context().now() + duration));
     }

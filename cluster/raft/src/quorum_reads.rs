@@ -33,20 +33,21 @@ use crate::proposal::{LogId, Member, Members};
 /// Timeout for an answer, beyond the round trips.
 const TIMEOUT: Duration = Duration::from_millis(250);
 
-/// How late the nearest members may be before all are asked. A question waits as long at most for the one before it.
+/// How late the nearest members may be before all are asked. Also the longest that a request waits for the one before
+/// it.
 const HEDGE: Duration = Duration::from_millis(20);
 
 /// The round trip to a node, unless it counts as down.
 pub type Distance = Box<dyn Fn(NodeId) -> Option<Duration> + Send + Sync>;
 
-/// The asking side of a node. Clones share state.
+/// Client for quorum reads. Clones share state.
 #[derive(Clone)]
 pub struct QuorumReads(Arc<Inner>);
 
 struct Inner {
     peers: Peers,
     distance: Distance,
-    /// The next question to each node. A node is here while a task sends its questions.
+    /// The next batched request to each node. A node has an entry while a task sends its requests.
     questions: Shared<BTreeMap<NodeId, Question>>,
 }
 
@@ -139,7 +140,7 @@ impl QuorumReads {
         (self.0.distance)(NodeId(member.node))
     }
 
-    /// Joins the next question to a member's node. One that is on its way may be answered before the read began.
+    /// Joins the next request to a member's node. One in flight may have been answered before the read began.
     fn ask(&self, group: GroupId, member: Member) -> oneshot::Receiver<LogEnd> {
         let (node, (sender, answer)) = (NodeId(member.node), oneshot::channel());
         let is_first = self.0.questions.with(|all| {
@@ -189,7 +190,7 @@ impl QuorumReads {
     }
 }
 
-/// Answers the question of another node with the time of day, and the ends of the logs of the members that `find` yields.
+/// Answers another node with the time of day, and the last log ids of the members that `find` returns.
 pub fn answer(
     from: NodeId,
     mut question: Bytes,

@@ -1,4 +1,4 @@
-//! Check of a member that begins again: whether its log has lost what it had acknowledged.
+//! Check of a restarted member: whether its log has lost what it had acknowledged.
 //!
 //! A disk may say that something is durable and lose it in a power failure, or break the last batch of a log. Both look
 //! like the end that any crash leaves. If only the leader has the rest, and fails before it has sent that again, this
@@ -42,7 +42,7 @@ enum Votes {
     #[default]
     ForAll,
     ForNobody,
-    /// For those whose log goes as far, or farther.
+    /// Only for candidates whose log reaches at least this entry.
     From(LogId),
     /// The member has stopped. Its log may be another member's by now.
     Stopped,
@@ -53,9 +53,9 @@ enum Votes {
 pub(crate) struct Report {
     /// Whether it leads.
     pub(crate) leads: bool,
-    /// Whether the one that begins again is to end if it lacks anything of what it had.
+    /// Whether the group can spare the restarting member, which then has to stop if it has lost any entry.
     pub(crate) can_miss: bool,
-    /// Up to where that one had the log, as a leader knows.
+    /// The last entry that the restarting member had acknowledged, as a leader knows.
     pub(crate) had: Option<LogId>,
     /// The end of its own log. If it neither leads nor can be elected, the last entry that it knows to be committed.
     pub(crate) last: Option<LogId>,
@@ -89,7 +89,7 @@ impl Gate {
         self.0.with(|it| *it == Votes::ForAll)
     }
 
-    /// Closes it for good.
+    /// Closes the gate permanently.
     pub(crate) fn stop(&self) {
         self.0.with(|it| *it = Votes::Stopped);
     }
@@ -101,7 +101,7 @@ impl Gate {
 }
 
 impl Group {
-    /// Holds votes back, unless nothing was ever promised here, and asks the others.
+    /// Withholds votes, unless this member has no vote and no entry yet, and starts asking the others.
     pub(crate) fn begin_check(&self) -> io::Result<()> {
         if probe::mutant!(LossForgiven) {
             self.set_votes(Votes::ForAll);
@@ -127,7 +127,7 @@ impl Group {
         let deadline = self.context().now() + TIMEOUT;
         // The log of the first leader that answered.
         let mut goal = None;
-        // The longest log of those who have answered lately, and until when it counts. Single answers get lost.
+        // The longest log among recent responses, and when it expires. Single responses can be lost.
         let mut longest = (None, deadline);
         loop {
             let state = self.raft().with_raft_state(|it| {
@@ -196,11 +196,11 @@ impl Group {
         Ok(join_all(asked).await.into_iter().flatten().collect())
     }
 
-    /// What this member knows of one that begins again, and whose log ends there.
+    /// This member's report about a restarting member, given that one's last log id.
     pub(crate) async fn report(&self, member: u64, last: Option<LogId>) -> io::Result<Report> {
         let end = self.last_log_id()?;
         if !self.believes_to_lead() {
-            // Voters that waited for a log which no candidate can have would never elect anybody.
+            // Voters that waited for a log which no candidate can have would never elect a leader.
             let committed = self.raft().metrics().borrow_watched().local_committed;
             let last = match self.is_eligible() {
                 Some(false) if probe::mutant!(LearnerReportsNoLog) => None,
@@ -217,7 +217,7 @@ impl Group {
             self.acks().can_miss(member, me, members, self.context().now())
         };
         if had > last && !can_miss && !probe::mutant!(LostTailNotResent) {
-            // It is needed: what it lacks is sent again.
+            // The group needs the member, so its missing entries are resent.
             let allowed = self.raft().trigger().allow_next_revert(&member, true).await;
             allowed.map_err(io::Error::other)?.map_err(io::Error::other)?;
             self.acks().forget(member);
@@ -253,7 +253,7 @@ fn is_leaderless(me: u64, members: &Members, reports: &[(u64, Report)]) -> bool 
     members.voter_ids().all(has_answered) && !reports.iter().any(|(_, it)| it.leads)
 }
 
-/// What a member has to make of the reports of others, and of the log that a leader had before.
+/// Decides whether a member has lost entries, from the reports of others and the log of an earlier leader.
 fn judge(
     me: u64,
     last: Option<LogId>,
@@ -271,7 +271,7 @@ fn judge(
     if goal.is_some() {
         return behind(goal);
     }
-    // Whatever has committed is in the log of one that has answered, unless only this one had it.
+    // Every committed entry is in the log of a responder, unless only this member had it.
     let is_heard = |id: &u64| *id == me || reports.iter().any(|(it, _)| it == id);
     let sets = members.get_joint_config();
     let is_enough = sets.iter().all(|set| {

@@ -87,7 +87,7 @@ impl<'a> ShardRows<'a> {
     }
 }
 
-/// What cannot be read is a miss.
+/// A read error counts as a miss.
 impl State for ShardRows<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         self.row(key).ok().filter(|_| !probe::buggify!(RowNotHere)).map_or(Read::Miss, Read::Ready)

@@ -18,7 +18,6 @@ pub struct Scheduler(TokioRuntime);
 pub struct RaftInstant(Moment);
 
 impl RaftInstant {
-    /// The moment itself.
     pub(crate) fn moment(self) -> Moment {
         self.0
     }

@@ -26,13 +26,14 @@ use crate::ledger::{CompletionQueue, RaftLedger};
 /// Longest time from one entry until the next is due. Between distant nodes several are on their way.
 const GATHER_MAX: Duration = Duration::from_millis(10);
 
-/// After an entry with this many commands the log gathers on, for as long as its commit took. Their clients come back meanwhile.
+/// After an entry with this many commands the log keeps batching for as long as its commit took, so that their clients'
+/// next commands share an entry.
 const COMMANDS_BUSY: usize = 8;
 
 /// Longest wait of a due entry for the shards that have kept a record for it.
 const COLLECT_MAX: Duration = Duration::from_millis(1);
 
-/// The way to the log of a shared group that this node leads. Clones share state.
+/// Handle on the log of a shared group that this node leads. Clones share state.
 #[derive(Clone)]
 pub struct SharedLog {
     group: Group,
@@ -46,7 +47,7 @@ pub struct SharedLedger {
     log: SharedLog,
     seat: Seat,
     waiter: Waiter,
-    /// Its activation, and before its claim one that this has to exceed.
+    /// Its activation; before the claim, a lower bound that the activation has to exceed.
     activation: u64,
 }
 
@@ -92,7 +93,7 @@ enum Phase {
     Gathering { until: Moment, is_busy: bool },
     /// The entry is due, and the records of these shards are on their way.
     Collecting { until: Moment, shards: BTreeSet<ShardId> },
-    /// The entry leaves with its first record.
+    /// The entry is proposed with its first record.
     Ready,
 }
 

@@ -43,7 +43,7 @@ pub enum Rows {
     Received {
         /// The generation.
         install: Box<dyn engine::Install>,
-        /// What goes into its mark.
+        /// The detail for its mark.
         detail: Bytes,
     },
 }
@@ -194,7 +194,7 @@ impl Receiver {
         Self { group, engine, offload, current: Mutex::default() }
     }
 
-    /// Begins with a snapshot. What was received of another one is dropped.
+    /// Starts to receive a snapshot, and drops an unfinished earlier one.
     pub(crate) async fn begin(&self, id: u64, vote: Vote, detail: Bytes) -> io::Result<()> {
         let mut current = self.current.lock().await;
         if current.as_ref().is_none_or(|it| it.id != id) {
@@ -213,7 +213,7 @@ impl Receiver {
         Ok(())
     }
 
-    /// Takes the next part in. A part that is here already is passed over.
+    /// Stores the next part. Duplicates are ignored.
     pub(crate) async fn rows(
         &self,
         id: u64,
@@ -244,7 +244,7 @@ impl Receiver {
         }
     }
 
-    /// All parts are here: what openraft is to install.
+    /// Completes the transfer, and returns the snapshot for openraft to install.
     pub(crate) async fn end(&self, id: u64, parts: u64) -> io::Result<(Vote, Snapshot)> {
         let transfer = take(&mut *self.current.lock().await, id)?;
         if parts != transfer.parts {

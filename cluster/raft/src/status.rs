@@ -7,18 +7,14 @@ use openraft::{RaftMetrics, ServerState};
 
 use crate::proposal::{LogId, Member, Types, Vote};
 
-/// How a member is doing.
+/// Status of a group member.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Status {
-    /// Which group.
     pub group: GroupId,
-    /// Which member.
     pub member: Member,
-    /// Whether it leads.
     pub leads: bool,
     /// The leader, as far as this member knows.
     pub leader: Option<Member>,
-    /// Its term.
     pub term: u64,
     /// Its vote as stored on disk: term, candidate, and whether a quorum has elected that candidate.
     pub vote: Ballot,
@@ -36,13 +32,12 @@ pub struct Status {
     pub voters: BTreeSet<Member>,
     /// The voters once the change that is under way has ended.
     pub goal: BTreeSet<Member>,
-    /// The learners.
     pub learners: BTreeSet<Member>,
     /// Whether a change of members is under way.
     pub is_changing: bool,
     /// For a leader: up to which index each other member has the log.
     pub matched: Vec<(Member, u64)>,
-    /// Why it does nothing any more.
+    /// The fatal error that has stopped it.
     pub failure: Option<String>,
 }
 

@@ -26,7 +26,7 @@ const ROWS_BYTES: usize = 1 << 20;
 pub struct StoppedReplica<'a> {
     group: GroupId,
     shard: ShardId,
-    /// Which stay of the shard this is. None in a shared group that has no record of it.
+    /// The shard's epoch in this group. None in a shared group that has no record of it.
     epoch: Option<u32>,
     /// Time of the shard's last record in the rows.
     time: Time,
@@ -37,7 +37,7 @@ pub struct StoppedReplica<'a> {
     head: Head,
 }
 
-/// How far a replica is. As in an election, the greater one has all committed entries of the other.
+/// How up to date a replica is. As in an election, the greater one has all committed entries of the other.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Recency(Option<u32>, Option<LogId>);
 
@@ -88,7 +88,7 @@ impl<'a> StoppedReplica<'a> {
         self.log.and_then(GroupLog::purged).is_some_and(|(upto, _)| upto > self.head.index())
     }
 
-    /// How far it is. An entry that cannot be read does not count.
+    /// How up to date it is. An unreadable entry does not count.
     pub fn recency(&self) -> Recency {
         let last = self.tail().next().and(self.log).and_then(GroupLog::last_index);
         let last = last.and_then(|it| self.entries(it).next()?.ok());

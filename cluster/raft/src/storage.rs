@@ -25,7 +25,7 @@ pub struct Storage {
     group: GroupId,
     log: GroupLog,
     appender: Appender,
-    /// What is known to be committed and not written yet: it goes behind the next entries.
+    /// The committed log id, if it is not written yet. It is written after the next entries.
     committed: Arc<Shared<Option<LogId>>>,
 }
 
@@ -53,8 +53,8 @@ impl Storage {
         receiver.await.map_err(going_down)?
     }
 
-    /// Waits until whatever can be read is durable. openraft takes what it finds for that, and a member
-    /// that ended a moment ago in the same process may have left more.
+    /// Waits until all readable entries are durable. openraft assumes that they are, but a member that has just stopped
+    /// in this process may have left unsynced writes.
     ///
     /// # Errors
     ///
@@ -65,13 +65,12 @@ impl Storage {
         receiver.await.map_err(going_down)?
     }
 
-    /// Whether nothing was ever promised here: no entry, and no vote.
+    /// Whether the log has no entry and no vote.
     pub(crate) fn is_new(&self) -> io::Result<bool> {
         Ok(self.log.vote().is_none() && self.last_log_id()?.is_none())
     }
 
-    /// Marks the log as having lost data: it counts as damaged until its group begins another life
-    /// here.
+    /// Marks the log as having lost data: it counts as damaged until the node rejoins under a new member id.
     pub(crate) fn condemn(&self) -> io::Result<()> {
         self.submit(Write::Condemn, drop)
     }
@@ -134,7 +133,7 @@ impl RaftLogReader<Types> for Storage {
             Bound::Excluded(end) => *end,
             Bound::Unbounded => self.log.last_index().map_or(0, |last| last + 1),
         };
-        // What lies before the first entry was purged, or never was.
+        // Entries before the first one were purged, or never existed.
         next = next.max(self.log.first_index().unwrap_or(next));
         let mut entries = Vec::new();
         while next < end {

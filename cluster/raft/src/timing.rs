@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
 
-/// How a group keeps time and its log. Times are by the clock of the node.
+/// Timeouts and log retention of a group. Times are by the clock of the node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Timing {
     /// Heartbeat interval of a leader.
@@ -24,8 +24,7 @@ pub struct Timing {
 impl Default for Timing {
     fn default() -> Self {
         Self {
-            // Seldom: an idle group costs little, and the failure detector of the node does not wait for
-            // the groups to notice.
+            // Long, so that an idle group costs little. The node's failure detector does not depend on it.
             heartbeat: Duration::from_millis(300),
             election_min: Duration::from_millis(1_200),
             election_max: Duration::from_millis(2_100),
@@ -38,10 +37,6 @@ impl Default for Timing {
 
 impl Timing {
     /// Converts this to openraft's configuration.
-    ///
-    /// # Errors
-    ///
-    /// What is impossible about it.
     pub(crate) fn config(&self) -> Result<Config, String> {
         let millis = |it: Duration| u64::try_from(it.as_millis()).unwrap_or(u64::MAX);
         let config = Config {

@@ -43,7 +43,7 @@ async fn await_delivery(peers: &Peers, to: NodeId, lane: Lane, limit: Duration) 
     let (mut pings, mut round) = (FuturesUnordered::new(), 0_u64);
     loop {
         round += 1;
-        // A ping may be lost as well. Ever fewer follow it, as they all stay in the queue.
+        // A ping may be lost as well. Repeats back off exponentially, since they all stay in the queue.
         if round.is_power_of_two() {
             pings.push(peers.ping(to, lane).answer());
         }

@@ -12,7 +12,7 @@ use crate::returning::Report;
 
 type Result<T> = std::result::Result<T, Malformed>;
 
-/// A question to another node of a group.
+/// A request to another member of a group.
 pub(crate) enum Question {
     Append(AppendEntriesRequest<Types>),
     /// Of `leadership_transfer_from` only a flag is sent: whether the request overrides the lease of a leader.
@@ -36,23 +36,23 @@ pub(crate) enum Question {
         transfer: u64,
         parts: u64,
     },
-    /// A member begins again, with a log that ends there: what is known of it?
+    /// Requests a report about a restarting member, given its last log id.
     Return {
         member: u64,
         last: Option<LogId>,
     },
 }
 
-/// The answer.
+/// The response to a [`Question`].
 pub(crate) enum Answer {
     Append(AppendAnswer),
     Vote(VoteResponse<Types>),
     /// The other's vote, after a part of a snapshot or all of it.
     Snapshot(Vote),
     Done,
-    /// It cannot be answered, and why.
+    /// The request failed, with the reason.
     Failed(String),
-    /// What is known of a member that begins again.
+    /// The report about a restarting member.
     Return(Report),
 }
 
@@ -66,17 +66,17 @@ pub(crate) enum AppendAnswer {
     HigherVote(Vote),
 }
 
-/// What is wrong with a question that only later releases know.
+/// The decoding error for a request that only later releases know.
 const LATER_QUESTION: Malformed = Malformed("question: of a later release?");
 
-/// Most entries of one append that are believed.
+/// Most entries of one append that the decoder accepts.
 const ENTRIES_MAX: u64 = 1 << 16;
 
-/// Most rows of one part of a snapshot that are believed.
+/// Most rows of one part of a snapshot that the decoder accepts.
 const ROWS_MAX: u64 = 1 << 20;
 
 impl Question {
-    /// Appends it.
+    /// Appends the encoded request.
     pub(crate) fn put(&self, to: &mut Vec<u8>) {
         match self {
             Self::Append(append) => put_append(to, append),
@@ -148,7 +148,7 @@ impl Question {
 }
 
 impl Answer {
-    /// Whether an earlier release has answered, which does not know the question.
+    /// Whether the response is from an earlier release that does not know the request.
     pub(crate) fn is_of_earlier_release(&self) -> bool {
         matches!(self, Self::Failed(why) if *why == LATER_QUESTION.to_string())
     }
@@ -241,7 +241,7 @@ fn get_append(from: &mut Bytes) -> Result<AppendEntriesRequest<Types>> {
     let count = below(number(from)?, ENTRIES_MAX)?;
     let one = |_| entry(number(from)?, get_bytes(from)?);
     let entries: Vec<Entry> = (0..count).map(one).collect::<Result<_>>()?;
-    // Entries with a hole, or that go on elsewhere than the request says, would leave one in our log.
+    // Entries that are not consecutive, or do not follow `prev_log_id`, would leave a hole in the log.
     let first = prev_log_id.map_or(0, |it| it.index().saturating_add(1));
     let is_whole =
         entries.iter().map(|it| it.log_id.index()).eq(first..first.saturating_add(count));

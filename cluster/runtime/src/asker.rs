@@ -15,14 +15,14 @@ const SLOW: Duration = Duration::from_secs(1);
 /// Receives the answers, in order, and the time of the shard.
 type Callback = Box<dyn FnOnce(Vec<Answer>, Time) + Send>;
 
-/// Where the answer to one request goes. If it is dropped without one, the outcome of the request is unknown.
+/// Receives the answer to one request. If it is dropped without one, the outcome of the request is unknown.
 pub struct ReplyHandle {
     together: Arc<Shared<Together>>,
     at: usize,
     has_replied: bool,
 }
 
-/// Requests that came together.
+/// Collects the answers to a batch of requests.
 struct Together {
     answers: Vec<Answer>,
     unanswered: usize,
@@ -77,7 +77,7 @@ impl Drop for ReplyHandle {
     }
 }
 
-/// Says what became of a request, where its shard is led.
+/// Logs a slow or failed request, on the leader of its shard.
 pub(crate) fn log(shard: ShardId, trace: Trace, answer: &Answer, took: Duration) {
     let shard = shard.0;
     match answer {

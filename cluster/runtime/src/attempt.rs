@@ -159,8 +159,8 @@ impl Router {
         self.peers().context().now() < deadline && !probe::mutant!(SlowRequestRepeated)
     }
 
-    /// Answers what another node asks of a shard that this node may lead. No task waits for that: there may be many
-    /// thousands in a second.
+    /// Handles another node's requests to a shard that this node may lead. It spawns no task, as there may be many
+    /// thousands per second.
     pub(crate) fn answer(
         &self,
         shard: ShardId,
@@ -180,7 +180,7 @@ impl Router {
         self.ask_inbox(shard, &inbox, requests, time_left.unwrap_or(REQUEST_DEADLINE), respond);
     }
 
-    /// Asks a shard that is led here.
+    /// Enqueues requests for a shard that this node leads.
     fn ask_inbox(
         &self,
         shard: ShardId,

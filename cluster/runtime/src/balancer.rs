@@ -60,7 +60,7 @@ pub(crate) async fn serve(parts: &Parts) {
     parts.rpc.serve(SERVICE, report).await;
 }
 
-/// Does what two looks in a row have called for, one thing at a time.
+/// Takes one balancing step at a time, once two consecutive polls have called for it.
 pub(crate) async fn balance(parts: &Parts) {
     let (router, mut before) = (&parts.router, None);
     let per_second_max = parts.registry.settings.get::<SplitAbovePerSecond>();
@@ -94,7 +94,7 @@ pub(crate) async fn balance(parts: &Parts) {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Step {
     Split(ShardId),
-    /// Of the group of this shard.
+    /// Transfers leadership of this shard's group to the node.
     Transfer(ShardId, NodeId),
     AddGroup(ShardId),
 }
@@ -136,7 +136,7 @@ fn crowded(roster: &Roster, loads: &Loads) -> Option<Step> {
     groups.into_values().find(is_crowded).filter(|_| may_grow).map(|it| Step::AddGroup(it.0))
 }
 
-/// The change of a leader that relieves the busiest node most, by load per weight.
+/// The leadership transfer that relieves the busiest node most, by load per weight.
 fn next_transfer(roster: &Roster, loads: &Loads, is_up: impl Fn(NodeId) -> bool) -> Option<Step> {
     let mut totals = BTreeMap::<NodeId, u64>::new();
     for (node, load) in loads.values() {

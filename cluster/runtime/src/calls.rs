@@ -8,7 +8,7 @@ use entity::{Address, Caller, Command, Data, Key, Kind, Never, Problem, Query, R
 use crate::client::Client;
 use crate::router::{ATTEMPT_TIMEOUT, Router};
 
-/// Sends a command, and tries again for some seconds.
+/// Sends a command, with retries for some seconds.
 ///
 /// # Errors
 ///
@@ -22,10 +22,6 @@ pub async fn call<C: Command>(
 }
 
 /// Sends a command for a caller.
-///
-/// # Errors
-///
-/// As [`call`].
 pub async fn call_as<C: Command>(
     client: &Client,
     caller: Caller,
@@ -36,11 +32,7 @@ pub async fn call_as<C: Command>(
     decode(client.command(caller, None, request).await)
 }
 
-/// Asks a query.
-///
-/// # Errors
-///
-/// See [`call`].
+/// Sends a query.
 pub async fn ask<Q: Query>(
     client: &Client,
     of: &<Q::Kind as Kind>::Key,
@@ -49,11 +41,7 @@ pub async fn ask<Q: Query>(
     ask_as(client, Caller::Operator, of, query).await
 }
 
-/// Asks a query for a caller.
-///
-/// # Errors
-///
-/// As [`call`].
+/// Sends a query for a caller.
 pub async fn ask_as<Q: Query>(
     client: &Client,
     caller: Caller,
@@ -65,7 +53,7 @@ pub async fn ask_as<Q: Query>(
     decode(answer.unwrap_or(Answer::Failure(Failure::Unknown)))
 }
 
-/// Asks many entities of a kind at once. Answers in order, each at most a second old.
+/// Queries many entities of a kind at once. The answers are in order, each at most a second old.
 ///
 /// # Errors
 ///
@@ -79,7 +67,8 @@ pub async fn ask_recent<Q: Query>(
     answers.into_iter().map(decode).collect()
 }
 
-/// Asks a shard or the meta group, for the node's own tasks, which have no client. None without an answer within a second.
+/// Queries a shard or the meta group, for the node's own tasks, which have no client. None after a timeout of one
+/// second.
 pub(crate) async fn ask_directly<Q: Query<Error = Never>>(
     router: &Router,
     of: &<Q::Kind as Kind>::Key,
@@ -102,7 +91,6 @@ pub fn reply<T, E: Refusal>(outcome: Result<Result<T, E>, Failure>) -> Result<T,
     outcome.map_err(|it| it.problem())?.map_err(|it| it.problem())
 }
 
-/// The address of an entity.
 pub fn address<K: Kind>(key: &K::Key) -> Address {
     Address { kind: K::TAG, key: key.to_bytes() }
 }

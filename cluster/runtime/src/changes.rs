@@ -21,14 +21,14 @@ use crate::node::Node;
 /// For how long a hold keeps the log, unless it is renewed.
 pub const HOLD_TTL: Duration = Duration::from_mins(10);
 
-/// Ends when a replica on this node applies something after this call; at once if there is none.
+/// Completes when a replica on this node next applies an entry; at once if the node has no replica.
 pub fn next_change(node: &Node) -> impl Future<Output = ()> + use<> {
     let mut all: FuturesUnordered<_> =
         node.router().groups().iter().map(Group::next_apply).collect();
     async move { all.next().await.unwrap_or_default() }
 }
 
-/// Reads one shard.
+/// Reads the rows and the log of one shard.
 pub struct ChangeFeed {
     node: Node,
     replica: ShardReplica,
@@ -43,12 +43,12 @@ impl ChangeFeed {
         Some(Self { node: node.clone(), replica, holder: holder.to_owned() })
     }
 
-    /// The shard.
     pub fn shard(&self) -> ShardId {
         self.replica.shard
     }
 
-    /// Has the log behind an index kept for [`HOLD_TTL`], unless the node's log grows too long. Yields the current position.
+    /// Retains the log after an index for [`HOLD_TTL`], unless the node's log grows too long. Returns the current
+    /// position.
     ///
     /// # Errors
     ///
@@ -63,7 +63,7 @@ impl ChangeFeed {
         self.replica.position()
     }
 
-    /// The time up to which a reader has to read to have all that is there now. With `FoundationDB` it is the time of day.
+    /// The time that a reader has to reach to be up to date. With `FoundationDB` it is the time of day.
     pub fn end(&self) -> Time {
         if self.node.fdb().is_some() {
             self.node.now()
@@ -89,8 +89,8 @@ impl ChangeFeed {
         }
     }
 
-    /// Some of the records behind a position, and the position behind them. None if the log does not reach back so far, or
-    /// if the position is one of another history, such as that before a restore.
+    /// A batch of the records after a position, and the position after them. None if the log does not reach back so
+    /// far, or if the position belongs to another history, such as that before a restore.
     ///
     /// # Errors
     ///

@@ -25,7 +25,7 @@ use crate::router::Router;
 use crate::supervisor::Supervisor;
 use crate::tracer::Tracer;
 
-/// How long a caller's request is tried.
+/// How long a caller's request is retried.
 pub const REQUEST_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Most senders for commands that may take long. Fewer long commands than that cannot hold up the others of their shard.
@@ -51,8 +51,8 @@ struct Inner {
     patient_senders: [OnceCell<Shared<Sender>>; PATIENT_SENDERS_MAX],
 }
 
-/// A command that has a name. It is not asked for again once its caller has the answer, or has gone away
-/// without: a number that were never given back would fill the sender's window for ever.
+/// Releases the id of a command when its caller has the answer or is cancelled; the command is not retried after that.
+/// An id that was never released would fill the sender's window for ever.
 struct Asked<'a> {
     sender: &'a Shared<Sender>,
     sent: Sent,
@@ -65,7 +65,7 @@ impl Drop for Asked<'_> {
 }
 
 impl Client {
-    /// A client of one life of a node. It takes an incarnation when it first has to name a command.
+    /// Creates a client for this run of the node. It obtains an incarnation when it first needs a command id.
     pub fn new(node: &Node, clock: Arc<dyn Clock>) -> Self {
         let (node, router) = (node.clone(), node.router().clone());
         let (sender, patient_senders) = Default::default();
@@ -97,22 +97,18 @@ impl Client {
         self.trace
     }
 
-    /// The tracer of its node.
     pub fn tracer(&self) -> &Tracer {
         self.inner.router.tracer()
     }
 
-    /// The supervisor of its node.
     pub fn supervisor(&self) -> &Supervisor {
         self.inner.node.supervisor()
     }
 
-    /// The streams that its node follows.
     pub fn follower(&self) -> &Follower {
         self.inner.node.follower()
     }
 
-    /// The node that it goes in through.
     pub fn node(&self) -> &Node {
         &self.inner.node
     }
@@ -127,12 +123,11 @@ impl Client {
         crate::skew::confirmation(self.inner.node.parts(), None).await;
     }
 
-    /// The way to the shards.
     pub fn router(&self) -> &Router {
         &self.inner.router
     }
 
-    /// Sends a command. `key` is a name that a caller chose; without one roost names it.
+    /// Sends a command. `key` is the caller's idempotency key; without one the client assigns a command id.
     pub async fn command(
         &self,
         caller: Caller,
@@ -217,8 +212,8 @@ impl Client {
         }
     }
 
-    /// The sender that names commands: no other one has its incarnation, nor ever had. One of the commands that
-    /// wait asks for it, and when that has failed the next one does.
+    /// The sender that assigns command ids, under an incarnation that is never reused. One waiting command requests the
+    /// incarnation; if that fails, the next one does.
     async fn named<'a>(
         &self,
         cell: &'a OnceCell<Shared<Sender>>,
@@ -307,7 +302,7 @@ impl Client {
         answers
     }
 
-    /// Asks what is not `known`. Answers in order.
+    /// Sends the queries whose answers are not `known`. Returns all answers in order.
     async fn ask_unless(
         &self,
         caught_up: &CaughtUp,
@@ -354,7 +349,7 @@ impl Client {
                 return (indices, self.route(shard, requests, deadline).await);
             };
             let parts = self.inner.node.parts();
-            // Boxed: other requests need no room for it.
+            // Boxed, to keep the future of other requests small.
             (
                 indices,
                 Box::pin(parts.replica_reader.ask(parts, &reads, (shard, requests), deadline))

@@ -15,9 +15,8 @@ pub(crate) const OFFSET_MAX: Duration = Duration::from_millis(500);
 /// Largest lead over the cluster time at which a shard's time just waits. Leaders whose clocks agree cause less.
 const SHARD_LEAD_MAX: Duration = Duration::from_secs(2);
 
-/// A source of the time of day. It may be wrong, stand still or jump: what must rise is made to.
+/// A source of the time of day. It may be wrong, stand still or jump: callers that need monotonic time enforce it.
 pub trait Clock: Send + Sync {
-    /// The time.
     fn now(&self) -> Time;
 }
 
@@ -71,19 +70,19 @@ impl ClusterClock {
         self.jump.notified().await;
     }
 
-    /// Follows the system clock through every jump: this node has no other to ask.
+    /// Follows the system clock through every jump, for a node that has no peers to compare with.
     pub(crate) fn trust_system(&self) {
         self.origin_micros.store(0, Ordering::Relaxed);
         self.is_confirmed.store(true, Ordering::Release);
     }
 
-    /// Most clocks agree with the system clock, which shows `time`.
+    /// Records that most clocks agree with the system clock, which shows `time`.
     pub(crate) fn confirm_system(&self, time: Time) {
         self.confirm(time, Duration::ZERO);
         self.is_system_confirmed.store(true, Ordering::Relaxed);
     }
 
-    /// The cluster time is within `error` of `time`. The jitter of such readings does not move it.
+    /// Records that the cluster time is within `error` of `time`. The jitter of such readings does not move the clock.
     pub(crate) fn confirm(&self, time: Time, error: Duration) {
         if self.expected().is_none_or(|it| distance(it, time) > error) {
             self.set(time);
@@ -117,8 +116,8 @@ impl Clock for ClusterClock {
     }
 }
 
-/// The way back for a shard whose records are from the future, after most clocks were wrong. Its time cannot fall, and
-/// nothing would expire if it stood still. So it runs at half speed until the cluster time has caught up.
+/// Gradual correction for a shard whose records are from the future, after most clocks were wrong. Its time cannot
+/// fall, and nothing would expire if it stood still. So it runs at half speed until the cluster time has caught up.
 #[derive(Debug, Default)]
 pub(crate) struct Slew {
     start: Option<(Time, Moment)>,

@@ -13,8 +13,8 @@ use crate::host::Host;
 /// Poll interval for log compaction. Both a flush and a purge take a while.
 const PERIOD: Duration = Duration::from_secs(5);
 
-/// The log grows to so many times its usual limit for a member that catches up from a snapshot. Without the entries behind
-/// that it would need the next snapshot, and so on.
+/// Factor by which the log may exceed its usual limit while a member catches up from a snapshot. Without the entries
+/// after that snapshot it would need another one, and so on.
 const CATCH_UP_FACTOR: u64 = 32;
 
 /// Polls between two purges of old entries. An entry stays for one to two such periods.
@@ -26,13 +26,13 @@ const POLLS_PER_FLUSH: u32 = 2 * POLLS_PER_AGE;
 /// Why the log is purged, which decides how much of it stays.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Reason {
-    /// A group has written many entries. Those stay that slightly lagging followers and readers need.
+    /// A group has written many entries. Retains those that slightly lagging followers and readers need.
     Count,
-    /// Entries are old. Those stay that any member or reader needs.
+    /// Entries are old. Retains those that any member or reader needs.
     Age,
-    /// The disk is nearly full. Those stay that a member needs which keeps up: a snapshot would take more space.
+    /// The disk is nearly full. Retains those for members that keep up: a snapshot would take more space.
     FullDisk,
-    /// The log is above its limit. Only those stay that follow a snapshot in transfer.
+    /// The log is above its limit. Retains only the entries after a snapshot in transfer.
     Size,
 }
 
@@ -113,7 +113,7 @@ fn purgeable(
         || parts.log_holds.purgeable(&parts.router.roster(), group.id(), group.context().now());
     let upto = match reason {
         Reason::Count => {
-            // The snapshot of many shards is dear, so their log waits for a member that is away.
+            // A snapshot of many shards is expensive, so a shared log is retained for a member that is down.
             needed.extend(followers.filter(|_| has_room && is_shared(group.id())));
             group.can_trim()?.min(held())
         }
@@ -124,7 +124,7 @@ fn purgeable(
             upto?.min(*old.get(&group.id())?).min(held())
         }
         Reason::FullDisk => {
-            // A member whose disk or link hangs is up, and would keep this disk full.
+            // A member whose disk or link hangs counts as up, and would keep this disk full.
             let old = old.get(&group.id()).copied().unwrap_or(0);
             needed.extend(followers.filter(|it| is_up(&it.0) && it.1 >= old));
             group.can_forget()?

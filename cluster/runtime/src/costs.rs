@@ -29,9 +29,9 @@ type Sums = [BTreeMap<String, u64>; 3];
 pub enum Class {
     /// Replication, elections and heartbeats.
     Consensus,
-    /// What a person waits for.
+    /// Requests that a person waits for.
     Interactive,
-    /// What takes the time that is left.
+    /// Background work, which gets the remaining time.
     Bulk,
 }
 
@@ -88,7 +88,6 @@ pub struct CostReport {
     pub callers: Vec<(String, u64)>,
     /// By entity.
     pub entities: Vec<(String, u64)>,
-    /// The [`Waits`].
     pub waits: [u64; 3],
 }
 

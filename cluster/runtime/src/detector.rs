@@ -15,14 +15,14 @@ use crate::health::NodeHealth;
 use crate::router::Router;
 use crate::wire::Message;
 
-/// Interval between the signs of life that a node sends.
+/// Interval between the heartbeats that a node sends.
 const PERIOD: Duration = Duration::from_millis(200);
 
 /// Silence after which a node counts as down.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_millis(800);
 
-/// Time without a look at the others after which this node counts itself as stalled. It is far above the delays of
-/// a busy node, and a request that has waited here can still be answered elsewhere within its deadline.
+/// Time without a poll of the detector after which this node counts itself as stalled. It is far above the delays of a
+/// busy node, and a request that has waited here can still be answered elsewhere within its deadline.
 const STALL_MAX: Duration = Duration::from_secs(6);
 
 /// Interval between probes of a port. A node is probed when it has been silent for half of it.
@@ -52,7 +52,7 @@ struct Sign {
 }
 
 impl Heard {
-    /// The last sign of a node. An unknown node counts as heard just now.
+    /// The last heartbeat of a node. An unknown node counts as heard just now.
     fn of(&mut self, node: NodeId, now: Moment) -> &mut Sign {
         self.nodes.entry(node).or_insert(Sign { at: now, is_down: false, ended: None })
     }
@@ -85,7 +85,7 @@ impl FailureDetector {
     pub(crate) fn fallen(&self, others: &[NodeId], now: Moment) -> Vec<NodeId> {
         self.heard.with(|heard| {
             let looked = heard.looked.replace(now);
-            // A node that has not looked for long was suspended itself.
+            // A long gap between polls means that this node was suspended itself.
             if looked.is_none_or(|it| now - it > 2 * probe::knob!(SignPeriod, PERIOD)) {
                 heard.nodes.values_mut().for_each(|sign| sign.at = now);
             }
@@ -121,7 +121,7 @@ impl FailureDetector {
         self.heard.with(sign).and_then(|(is_down, at)| is_down.then(|| now - at))
     }
 
-    /// Whether the tasks of this node stand still.
+    /// Whether the tasks of this node have stopped running.
     pub(crate) fn is_stalled(&self, now: Moment) -> bool {
         self.heard.with(|heard| heard.looked.is_some_and(|it| now - it > STALL_MAX))
     }
@@ -132,7 +132,7 @@ impl FailureDetector {
     }
 }
 
-/// Gives signs of life, and looks for those of others, as long as the node lives.
+/// Sends heartbeats and checks those of other nodes, as long as the node lives.
 pub(crate) async fn watch(shards: &Router, health: &Arc<NodeHealth>) {
     let (context, me) = (shards.peers().context().clone(), shards.peers().me());
     let sign = Message::Probe.encode();
@@ -214,7 +214,8 @@ pub(crate) fn ends(
     fail_over(shards, health, node, heirs);
 }
 
-/// Does without a node that is down: has the groups that it led elect, except those that have `heirs`.
+/// Fails over from a node that is down: starts elections in the groups that it led. Those with a successor in `heirs`
+/// get a grace period first.
 fn fail_over(
     shards: &Router,
     health: &Arc<NodeHealth>,
@@ -233,7 +234,7 @@ fn fail_over(
     }
 }
 
-/// Gives up what a node was asked and has not answered. It may have happened.
+/// Fails the pending requests to a node. They may still have taken effect.
 fn give_up(shards: &Router, node: NodeId) {
     shards.peers().give_up(node, Topic::Rpc);
     let were_waiting = shards.peers().give_up(node, Topic::Node);

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tasks::Shared;
 
-/// How the name of the folder with a node's copies of blobs begins; its number follows. The folder keeps its own count of
-/// bytes: it has too many files to add them up every few seconds.
+/// Name prefix of the folder with a node's copies of blobs; the node's number follows. The folder keeps its own count
+/// of bytes: it has too many files to add them up every few seconds.
 pub const BLOB_COPIES_FOLDER: &str = "node-";
 
 /// Upper bounds of the buckets of [`SyncTimes`], in seconds.
@@ -18,13 +18,11 @@ pub const SYNC_BUCKETS: [f64; 10] =
 pub struct SyncTimes {
     /// How many took no longer than each of [`SYNC_BUCKETS`].
     pub within: [u64; SYNC_BUCKETS.len()],
-    /// How many there were.
     pub count: u64,
-    /// Their total time.
     pub sum: Duration,
 }
 
-/// The disk of a node.
+/// Usage and health of a node's disk.
 #[derive(Debug, Default)]
 pub struct Disk {
     is_full: AtomicBool,
@@ -37,12 +35,12 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Whether it is nearly full: only commands are taken that make room.
+    /// Whether it is nearly full. Only commands that free space are accepted then.
     pub fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)
     }
 
-    /// Says whether it is nearly full. Returns whether it was.
+    /// Returns the previous value.
     pub fn set_full(&self, is_full: bool) -> bool {
         self.is_full.swap(is_full, Ordering::Relaxed)
     }
@@ -52,7 +50,7 @@ impl Disk {
         self.is_stalled.load(Ordering::Relaxed)
     }
 
-    /// Sets whether it is stalled. Returns whether it was.
+    /// Returns the previous value.
     pub fn set_stalled(&self, is_stalled: bool) -> bool {
         self.is_stalled.swap(is_stalled, Ordering::Relaxed)
     }
@@ -77,12 +75,12 @@ impl Disk {
         self.used_bytes.load(Ordering::Relaxed) + self.blob_bytes.load(Ordering::Relaxed)
     }
 
-    /// Says how many bytes its copies of blobs have.
+    /// Sets the size of the node's copies of blobs.
     pub fn set_blob_bytes(&self, bytes: u64) {
         self.blob_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Says how many bytes the node uses besides.
+    /// Sets the size of everything else that the node stores.
     pub fn set_used(&self, bytes: u64) {
         self.used_bytes.store(bytes, Ordering::Relaxed);
     }
@@ -102,7 +100,6 @@ impl Disk {
         self.reserve_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Says how many bytes are free.
     pub fn set_free(&self, bytes: u64) {
         self.free_bytes.store(bytes, Ordering::Relaxed);
     }

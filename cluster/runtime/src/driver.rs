@@ -70,7 +70,7 @@ pub(crate) async fn drive(parts: &Parts) {
     }
 }
 
-/// A node whose place another one of its name has taken, and that is to hold nothing any more.
+/// A node that was replaced by another one of the same name, and must give up all its replicas.
 fn replaced(roster: &Roster) -> Option<NodeId> {
     let is_newer = |(node, name): (&NodeId, &str)| {
         roster.nodes.iter().any(|(other, it)| other > node && it.name == name)
@@ -87,9 +87,8 @@ async fn retire(shards: &Router, node: Option<NodeId>) {
     }
 }
 
-/// The first group that is not where it should be, and where it should be. Copies that can stay do,
-/// in their order: what moves is what must, and only to nodes that answer. If it is to be a certain group,
-/// that one.
+/// The first group whose placement differs from its target, and that target. Replicas stay in place and in order where
+/// they can, and move only to responsive nodes. The caller may restrict the choice to one group.
 fn next_move(
     roster: &Roster,
     gone: &BTreeSet<NodeId>,
@@ -117,7 +116,7 @@ fn next_move(
 enum MoveState {
     /// Every group has the members that it should have.
     Clear,
-    /// A group moves to a node that is gone or drained. These vote for it until then.
+    /// The group is moving to a node that is gone or drained. Lists its current voters.
     Lost(GroupId, Vec<Member>),
     /// A move is in progress: one group moves at a time.
     Busy,
@@ -141,7 +140,7 @@ async fn under_way(shards: &Router, roster: &Roster, gone: &BTreeSet<NodeId>) ->
     way
 }
 
-/// Whether a change of members waits for one that does not come: nothing has been changed yet.
+/// Whether a move waits for a new voter whose node is gone, with no membership change under way.
 fn is_lost(wanted: &BTreeSet<Member>, members: &Members, gone: &BTreeSet<NodeId>) -> bool {
     let mut missing = wanted.difference(&members.voters);
     !members.is_changing && missing.any(|it| gone.contains(&NodeId(it.node)))

@@ -13,7 +13,7 @@ use crate::{
     reads,
 };
 
-/// Starts all of them.
+/// Starts the background tasks of a node.
 pub(crate) fn start(top: &Supervisor, host: &Host) {
     if host.0.appender.groups().is_empty() {
         host.health().readiness.start_empty();

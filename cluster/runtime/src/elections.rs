@@ -19,14 +19,14 @@ use crate::health::NodeHealth;
 use crate::router::Router;
 use crate::wire::Message;
 
-/// How long it is the turn of one member to call elections: it is likely to have won one by then.
+/// Length of one member's turn to call elections: it is likely to have won one by then.
 pub(crate) const STAGGER: Duration = Duration::from_millis(250);
 
 /// How quickly others have to answer for an election to be called, beyond their round trip.
 const ANSWER_MAX: Duration = Duration::from_millis(100);
 
-/// Elections that a member calls in its turn. The first one may be lost to a vote that it did not know
-/// of: another member has called one before, and lost it because others know more.
+/// Elections that a member calls in its turn. The first may fail on a vote that it did not know of: another member has
+/// stood before, and lost because its log was shorter.
 const CALLS: u32 = 3;
 
 /// Pause between a member's elections: far longer than one takes.
@@ -35,7 +35,7 @@ const CALL_PAUSE: Duration = Duration::from_millis(80);
 /// Turns that each member gets. After them the groups rely on their own election timers.
 const ROUNDS: usize = 3;
 
-/// The election of another leader for a group, as its member on this node takes part in it.
+/// This node's part in electing a new leader for a group.
 pub(crate) struct Election {
     router: Router,
     health: Arc<NodeHealth>,
@@ -73,14 +73,14 @@ impl Election {
         let leads = || group.leader_node().is_some_and(|it| it != *down);
         context.sleep_until(begin).await;
         let rank = if leads() { place } else { self.rank(&heirs, place).await };
-        // A call takes two round trips: the question who is there, and the votes.
+        // An election takes two round trips: the reachability check, and the votes.
         let round_trip = self.router.round_trip_max(self.group.id());
         let pause = probe::knob!(CallPause, CALL_PAUSE) + round_trip;
         let stagger = probe::knob!(Stagger, STAGGER) + 2 * CALLS * round_trip;
         for turn in (rank..ROUNDS * heirs.len()).step_by(heirs.len()) {
             let due = begin + stagger * u32::try_from(turn).expect("a few copies");
             context.sleep(due - context.now()).await;
-            // A node that would hand over at once lets all others have their turn.
+            // A node with a wrong clock would transfer leadership at once, so all others go first.
             if turn < heirs.len() && health.skew.is_wrong() {
                 continue;
             }
@@ -91,8 +91,8 @@ impl Election {
                 if context.now() - due + pause > stagger {
                     break;
                 }
-                // Perhaps it is this node that is cut off: it would win nothing, and its vote would cost the
-                // others their leader when it is back.
+                // This node may be the partitioned one: it could not win, and its higher term would depose the leader
+                // when it reconnects.
                 if !self.is_quorum_there(&members).await {
                     continue;
                 }

@@ -40,7 +40,6 @@ pub struct Host(pub(crate) Arc<Parts>);
 
 /// The parts of a [`Host`].
 pub struct Parts {
-    /// The way to the other shards.
     pub router: Router,
     /// Failures of other nodes, the progress of replicas, and the clock.
     pub(crate) health: Arc<NodeHealth>,
@@ -50,13 +49,12 @@ pub struct Parts {
     pub(crate) replica_reader: ReplicaReader,
     /// Proofs for strong reads.
     pub(crate) quorum_reads: QuorumReads,
-    /// Drawn when the node began.
+    /// Random id of this run of the node.
     pub(crate) life: u64,
     /// With a log that has been damaged: the numbers of groups that are known to be younger than the start of the node.
     pub(crate) new_groups: Shared<Vec<std::ops::Range<GroupId>>>,
-    /// Whether this node is to end.
+    /// State of the graceful shutdown.
     pub(crate) leave: Leave,
-    /// The subscriptions of this node.
     pub follower: Follower,
     /// The log of the node.
     pub appender: Appender,
@@ -70,7 +68,7 @@ pub struct Parts {
     pub offload: Offload,
     /// Runs slow handlers.
     pub(crate) handlers: Offload,
-    /// Notices handlers that crash or hang.
+    /// Detects handlers that crash or hang.
     pub(crate) monitor: Option<Arc<dyn Monitor>>,
     /// The time that handlers and operations take.
     pub(crate) costs: Arc<Costs>,
@@ -80,13 +78,13 @@ pub struct Parts {
     pub registry: Arc<Registry>,
     /// Limits of the executors.
     pub knobs: Knobs,
-    /// Time and sizes of the groups.
+    /// Timeouts and log retention of the groups.
     pub timing: Timing,
     /// Silence after which a node's replicas are reassigned.
     pub replace_after: Duration,
-    /// Set while the disk is nearly full: only commands are taken that make room.
+    /// While the disk is nearly full, only commands that free space are accepted.
     pub disk: Arc<Disk>,
-    /// Bytes of the log above which the node flushes its rows and forgets what they hold.
+    /// Log size above which the node flushes its rows and purges the entries that they cover.
     pub log_bytes_max: u64,
     /// Entries that backups have not read yet.
     pub(crate) log_holds: LogHolds,
@@ -94,7 +92,7 @@ pub struct Parts {
     pub watch: Watch,
     /// The members that begin the meta group, on the nodes that found a cluster.
     pub founders: Vec<Member>,
-    /// This node's member of it, as long as the roster knows none that is newer.
+    /// This node's member of the meta group, unless the roster has a newer one.
     pub meta: Shared<Member>,
     /// When the node began.
     pub begun: Moment,
@@ -106,17 +104,14 @@ pub struct Parts {
 const ROWS_PERIOD: Duration = Duration::from_secs(1);
 
 impl Host {
-    /// Hosts shards with these parts.
     pub fn new(parts: Parts) -> Self {
         Self(Arc::new(parts))
     }
 
-    /// The way to the shards.
     pub fn router(&self) -> &Router {
         &self.0.router
     }
 
-    /// The subscriptions of this node.
     pub fn follower(&self) -> &Follower {
         &self.0.follower
     }
@@ -126,7 +121,7 @@ impl Host {
         &self.0.counters
     }
 
-    /// How this node is doing.
+    /// Status report of this node.
     pub(crate) async fn report(&self) -> NodeReport {
         let now = self.0.router.peers().context().now();
         let up = now - self.0.begun;
@@ -144,7 +139,7 @@ impl Host {
         }
     }
 
-    /// Gives away every shard that this node leads.
+    /// Transfers leadership of every shard that this node leads.
     pub(crate) async fn leave(&self) {
         leave::leave(&self.0.router, &self.0.leave, &self.0.health.detector).await;
     }
@@ -154,7 +149,7 @@ impl Host {
         &self.0.health
     }
 
-    /// The answer to a node that asks whether this one is there.
+    /// The response to a liveness probe.
     pub(crate) fn sign(&self) -> Reply {
         let parts = &self.0;
         let sign = if parts.leave.is_begun() {
@@ -172,7 +167,7 @@ impl Host {
         self.0.appender.bytes() > self.0.log_bytes_max
     }
 
-    /// Waits until the rows of the node cannot be used any more, and says why.
+    /// Waits until the storage engine has failed, and returns the reason.
     pub(crate) async fn rows_failed(&self) -> String {
         loop {
             if let Some(what) = self.0.engine.failure() {
@@ -182,14 +177,14 @@ impl Host {
         }
     }
 
-    /// Makes the rows durable. Returns up to which entry those of each group are.
+    /// Flushes the engine. Returns the durable index of each group.
     pub(crate) async fn flush(&self) -> Result<BTreeMap<u32, u64>, String> {
         let engine = Arc::clone(&self.0.engine);
         let flushed = self.0.offload.run(move || engine.flush()).await;
         flushed.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }
 
-    /// The groups that this node is in, by the roster or by what is left of them here.
+    /// The groups that the roster assigns to this node, or of which it still has data.
     pub(crate) fn groups(&self, roster: &Roster) -> BTreeSet<GroupId> {
         let me = self.0.router.peers().me();
         // A crash may leave rows without a log, and a log without rows.
@@ -214,7 +209,7 @@ impl Host {
 }
 
 impl Parts {
-    /// What is wrong with the rows of a group, if anything is.
+    /// Describes the damage to the rows of a group, if there is any.
     pub(crate) fn row_damage(&self, group: GroupId) -> Option<String> {
         match self.engine.state(group)? {
             State::Damaged(what) => Some(what),
@@ -222,7 +217,7 @@ impl Parts {
         }
     }
 
-    /// Waits until rows of a group are found to be damaged: by a read, not here.
+    /// Waits until some read has found damage in the rows of a group.
     pub(crate) async fn rows_damaged(&self, group: &Group) {
         while self.row_damage(group.id()).is_none() {
             group.active().await;

@@ -21,7 +21,7 @@ use crate::shard::{Inbox, Item};
 pub struct Hosted {
     /// Its member of the shard's group, once it runs.
     pub group: Option<Group>,
-    /// The way to the shard, while this node leads it.
+    /// The shard's input queue, while this node leads it.
     pub inbox: Option<Inbox>,
     /// The release whose layouts the shard writes, while this node leads it.
     pub release: Option<Release>,
@@ -30,7 +30,7 @@ pub struct Hosted {
 /// A running member of a group.
 pub(crate) struct HostedGroup {
     pub(crate) group: Group,
-    /// Where questions of other members go.
+    /// Queue of Raft requests from other members.
     pub(crate) questions: mpsc::Sender<(Question, Bytes)>,
     /// While it leads and takes requests.
     pub(crate) led: Option<Led>,
@@ -44,7 +44,7 @@ pub(crate) struct Led {
 }
 
 impl Hosted {
-    /// How the executor is doing, while this node leads the shard.
+    /// Status of the executor, while this node leads the shard.
     pub async fn executor(&self) -> Option<Status> {
         let (sender, receiver) = oneshot::channel();
         self.inbox.as_ref()?.send(Item::Status(sender)).ok()?;
@@ -53,7 +53,7 @@ impl Hosted {
 }
 
 impl Router {
-    /// Looks at this node's member of a group, if it runs.
+    /// Calls a closure with this node's member of a group, if it runs.
     pub(crate) fn with_group<R>(
         &self,
         group: GroupId,
@@ -93,12 +93,12 @@ impl Router {
         roster.shards().chain([META]).filter_map(|it| Some((it, self.hosted(it)?))).collect()
     }
 
-    /// The way to a shard, if this node leads it.
+    /// The input queue of a shard, if this node leads it.
     pub(crate) fn inbox(&self, shard: ShardId) -> Option<Inbox> {
         self.with_group(self.group_of(shard), |it| it.led.as_ref()?.inboxes.get(&shard).cloned())?
     }
 
-    /// This node's replica of a shard in its home, and then the one in its former group. Either may be incomplete.
+    /// This node's replica of a shard in its current group, then the one in its former group. Either may be incomplete.
     pub fn replicas(&self, shard: ShardId) -> impl Iterator<Item = ShardReplica> {
         let home = self.roster().home(shard);
         let former = home.former.map(|it| (it.0, home.epoch - 1));

@@ -12,7 +12,7 @@ use tasks::{Moment, NodeContext, Shared};
 /// TTL of a cached leader without confirmation: a leader that goes down sends no notice.
 const BELIEVED: Duration = Duration::from_secs(1);
 
-/// What is known of the leaders of all shards.
+/// Cache of the leader of each group, and of the time of each shard.
 #[derive(Default)]
 pub(crate) struct Leaders {
     nodes: Shared<BTreeMap<GroupId, Option<(NodeId, Moment)>>>,
@@ -27,8 +27,8 @@ impl Leaders {
         (is_known && !probe::buggify!(LeaderForgotten)).then_some(node)
     }
 
-    /// A node has named the leader of a group, or does not know it. Returns whether it is another one than was
-    /// believed in.
+    /// Records a node's hint about the leader of a group, which may be empty. Returns whether the cached leader
+    /// changed.
     pub(crate) fn learn(
         &self,
         group: GroupId,

@@ -38,7 +38,7 @@ pub(crate) struct Leadership<'a> {
 /// The leader has lost contact with its quorum, and has to step down.
 pub(crate) struct QuorumLost;
 
-/// The tasks of a shared group. They end with it.
+/// The shard tasks of a shared group, aborted on drop.
 #[derive(Default)]
 struct Tasks(FuturesUnordered<JoinHandle<()>>);
 
@@ -51,10 +51,6 @@ impl Drop for Tasks {
 impl Leadership<'_> {
     /// Runs the shards of the group until this node loses it. `quorum_lost` is [`Group::quorum_lost`], which has to
     /// outlast this call: that future needs two seconds, and while proposals fail each call ends sooner.
-    ///
-    /// # Errors
-    ///
-    /// [`QuorumLost`]
     pub(crate) async fn run(
         &self,
         quorum_lost: impl Future<Output = ()>,
@@ -76,7 +72,7 @@ impl Leadership<'_> {
         let ended =
             self.hold(release, quorum_lost, pin!(self.run_shards(ledgers, &mut tasks))).await;
         self.set_led(None);
-        // None of them may meddle with the next term.
+        // No task may outlive the term.
         tasks.0.iter().for_each(JoinHandle::abort);
         while tasks.0.next().await.is_some() {}
         ended
@@ -117,9 +113,9 @@ impl Leadership<'_> {
         }
     }
 
-    /// Lets the shards live until this node loses them, and meanwhile brings the group's members in line with
-    /// the assignment. A life that proposes nothing would not notice that another one has come between
-    /// when this member leads again: no life outlasts the term.
+    /// Runs the shards until this node loses the group, and meanwhile reconciles its members with the assignment. No
+    /// activation outlasts the term: one that proposes nothing would not notice that another leader ran the shard
+    /// between two terms of this member.
     async fn hold(
         &self,
         release: Release,
@@ -137,8 +133,8 @@ impl Leadership<'_> {
             }
         };
         let Some(heirs) = heirs else { return Ok(()) };
-        // No request comes in any more. Those that are here have an answer before another node leads, or are
-        // sent there under the same name.
+        // No new requests are admitted. Pending ones are answered before another node leads, or are retried there under
+        // the same command id.
         self.set_led(None);
         tokio::select! {
             biased;
@@ -148,7 +144,7 @@ impl Leadership<'_> {
         Ok(())
     }
 
-    /// Waits until the lives of the shards have to end. Returns who is to lead, if this member still does.
+    /// Waits until the activations have to end. Returns the successors, if this member still leads.
     async fn supervise(
         &self,
         release: Release,
@@ -177,8 +173,8 @@ impl Leadership<'_> {
         })
     }
 
-    /// Saves the volatile entities, stops the journals, and lets an heir catch up with what they have written. Requests
-    /// still come in meanwhile.
+    /// Saves the volatile entities, stops the journals, and lets a successor catch up with what they have written.
+    /// Requests are still admitted meanwhile.
     async fn wind_down(&self, heirs: &[Member]) {
         let Self { parts, group, .. } = *self;
         let prolong = || parts.leave.prolong(group.context().now());
@@ -204,7 +200,7 @@ async fn keep_running(tenant: Tenant) {
     }
 }
 
-/// What the leader of the meta group does for all shards.
+/// Runs the cluster-wide tasks of the meta group's leader.
 async fn lead_cluster(parts: &Parts) {
     // Below the floor no shard runs, so none could be moved.
     parts.router.wait_for(|it| it.cluster.release >= Release::OLDEST.0).await;

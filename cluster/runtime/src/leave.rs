@@ -18,17 +18,18 @@ use crate::membership;
 use crate::router::Router;
 use crate::wire::{Message, Reply, Sign};
 
-/// Longest time that a node takes to give away what it leads, once its volatile entities are saved. What is left then is
-/// elected a leader for, as after a crash.
+/// Timeout for transferring all leaderships, once volatile entities are saved. The remaining groups hold elections, as
+/// after a crash.
 pub const LEAVE_MAX: Duration = Duration::from_secs(2);
 
-/// How much saving them may add. Service managers commonly kill a process 30 seconds after they have asked it to stop.
+/// Extra time for saving volatile entities. Service managers commonly kill a process 30 seconds after they have asked
+/// it to stop.
 const SAVING_MAX: Duration = Duration::from_secs(15);
 
 /// Poll interval while handing over leadership.
 const PERIOD: Duration = Duration::from_millis(20);
 
-/// How quickly a node that is to lead must answer, beyond its round trip, or it is not asked to.
+/// How quickly a node must answer, beyond its round trip, to qualify as a successor.
 const ALIVE: Duration = Duration::from_millis(100);
 
 /// Longest wait until the other nodes have the shutdown notice.
@@ -38,7 +39,7 @@ const NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
 /// sent before are still on their way.
 const FAREWELL: Duration = Duration::from_millis(50);
 
-/// Whether this node is to end.
+/// Signals the graceful shutdown of this node.
 #[derive(Debug, Default)]
 pub(crate) struct Leave(watch::Sender<Option<Leaving>>);
 
@@ -56,11 +57,10 @@ impl Leave {
 
     /// Waits until the node is leaving.
     async fn begun(&self) {
-        // The sender is here.
+        // Cannot fail: `self` owns the sender.
         self.0.subscribe().wait_for(Option::is_some).await.map(drop).ok();
     }
 
-    /// Whether it is.
     pub(crate) fn is_begun(&self) -> bool {
         self.0.borrow().is_some()
     }
@@ -110,13 +110,13 @@ pub(crate) async fn leave(shards: &Router, leave: &Leave, detector: &FailureDete
     context.sleep(FAREWELL).await;
 }
 
-/// Waits until this node is to end, and then for members that can lead a group instead of it.
+/// Waits for the shutdown to begin, and then for successors to lead a group.
 pub(crate) async fn successors(shards: &Router, leave: &Leave, group: &Group) -> Vec<Member> {
     leave.begun().await;
     heirs(shards, group).await
 }
 
-/// Waits until this node is to end, and needs the rest of its time to hand a group over.
+/// Waits until a shutdown has only just enough time left to transfer leadership.
 pub(crate) async fn hurry(leave: &Leave, group: &Group) {
     leave.begun().await;
     loop {
@@ -127,9 +127,8 @@ pub(crate) async fn hurry(leave: &Leave, group: &Group) {
     }
 }
 
-/// Waits until another life of this copy is to begin, and then for members that can lead a group instead of
-/// it. As long as this one leads, the other one does not begin; and the group would wait for that one before
-/// it does without this one.
+/// Waits until this replica is assigned a new member id, and then for successors. Leadership has to move first: the new
+/// member cannot start while this one leads, and the group would not remove this one before the new one runs.
 pub(crate) async fn superseded(shards: &Router, group: &Group) -> Vec<Member> {
     let member = group.member();
     let is_later = |it: &Member| {
@@ -140,8 +139,8 @@ pub(crate) async fn superseded(shards: &Router, group: &Group) -> Vec<Member> {
     heirs(shards, group).await
 }
 
-/// Waits for members that can lead a group instead of this one: those that are fit come first, and of them
-/// those that stay in it. One that is not fit is better than no leader.
+/// Waits for members that can take over leadership. Healthy ones come first, and among them those that stay in the
+/// group. An unhealthy leader is better than none.
 async fn heirs(shards: &Router, group: &Group) -> Vec<Member> {
     loop {
         let status = group.status();
@@ -158,7 +157,7 @@ async fn heirs(shards: &Router, group: &Group) -> Vec<Member> {
     }
 }
 
-/// Asks a node for its sign of life.
+/// Sends a liveness probe to a node.
 pub(crate) async fn sign_of(shards: &Router, node: NodeId, lane: Lane) -> Option<Sign> {
     let probe = Message::Probe.encode();
     let limit = probe::knob!(HeirPatience, ALIVE) + shards.round_trip(node);
@@ -169,7 +168,7 @@ pub(crate) async fn sign_of(shards: &Router, node: NodeId, lane: Lane) -> Option
     }
 }
 
-/// Whether a node is there, and stays.
+/// Whether a node is up, and not shutting down.
 pub(crate) async fn stays(shards: &Router, node: NodeId, lane: Lane) -> bool {
     matches!(sign_of(shards, node, lane).await, Some(Sign::Fit | Sign::Unfit))
 }

@@ -36,10 +36,10 @@ const PART_ATTEMPTS: u32 = 3;
 
 const LANE: Lane = Lane::bulk(0);
 
-/// The bytes of answers by [`Held::id`], and whether a part was asked for lately.
+/// Buffered answers by [`Held::id`], and whether a part was requested recently.
 pub(crate) type HeldAnswers = Shared<BTreeMap<u64, (Vec<Bytes>, bool)>>;
 
-/// Names the bytes of some answers.
+/// Handle of answers that the leader buffers for pulling.
 #[data]
 pub struct Held {
     id: u64,
@@ -47,7 +47,7 @@ pub struct Held {
     lengths: Vec<u32>,
 }
 
-/// Names a part of them.
+/// Request for one part of buffered answers.
 #[data]
 #[derive(Copy)]
 pub struct AnswerPart {
@@ -107,7 +107,7 @@ impl Router {
         self.peers().answer(question, &rest[..rest.len().min(PART_BYTES)]);
     }
 
-    /// Fills in the bytes of answers that a node holds.
+    /// Pulls the bytes of answers from the node that buffers them.
     pub(crate) async fn pull(
         &self,
         node: NodeId,

@@ -8,7 +8,7 @@ use entity::data;
 use tasks::Shared;
 use tokio::sync::mpsc;
 
-/// Most messages that wait in a mailbox. Those that are sent meanwhile wait at their sender's.
+/// Capacity of a mailbox, in messages. Further senders wait.
 const WAITING_MAX: usize = 16;
 
 /// The mailboxes that are open on this node. Clones share state.
@@ -23,7 +23,7 @@ pub struct Mailbox {
     messages: mpsc::Receiver<Bytes>,
 }
 
-/// What became of a message.
+/// Outcome of sending a message.
 #[data]
 #[derive(Copy)]
 pub enum Delivery {
@@ -53,7 +53,7 @@ impl Mailboxes {
 }
 
 impl Mailbox {
-    /// Waits for a message. What is not waited for to the end is not lost.
+    /// Waits for a message. It is cancel safe.
     pub async fn next(&mut self) -> Bytes {
         // The sender is dropped with the mailbox.
         self.messages.recv().await.expect("the mailbox is open")

@@ -16,9 +16,8 @@ use crate::host::Parts;
 use crate::meta::{self, MetaError};
 use crate::router::ATTEMPT_TIMEOUT;
 
-/// Sees to it that what this node holds of a group belongs to the member that it is to be. Returns which
-/// member that is: a roster that is behind may not know the newest. None: it is not to be one, and
-/// nothing is left of it.
+/// Ensures that this node's data of a group belongs to its current member id, and returns that member: a stale roster
+/// may not know it. Returns none if the node is no member and has no data left.
 ///
 /// # Errors
 ///
@@ -60,8 +59,8 @@ pub(crate) async fn prepare(
     Ok(Some(member))
 }
 
-/// A member that has left never returns under the same id: its votes are forgotten. If the roster still names the old
-/// id, it is behind, or was written before the member had left: then the node joins under a new one.
+/// A member that has left never returns under the same id, since its votes are forgotten. If the roster still has the
+/// old id, it is stale or was written before the member left: then the node joins under a new one.
 async fn again(parts: &Parts, group: GroupId) -> Result<Option<Member>, String> {
     match begin(parts, group).await {
         Ok(member) => reset(parts, group, member).await.map(|()| Some(member)),
@@ -73,17 +72,16 @@ async fn again(parts: &Parts, group: GroupId) -> Result<Option<Member>, String> 
 /// Owner of a log, according to its label.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Owner {
-    /// This member's.
+    /// The log belongs to this member.
     Present(Member),
-    /// No member's: this one has left, and what it had is gone.
+    /// This member has left, and its data is deleted.
     Former(Member),
 }
 
 impl Owner {
-    /// Stands behind the number of a member that has left.
+    /// Follows the member id in the label once the member has left.
     const LEFT: u8 = 1;
 
-    /// The member whose it is.
     pub(crate) fn present(self) -> Option<Member> {
         match self {
             Self::Present(member) => Some(member),
@@ -107,7 +105,7 @@ impl Owner {
     }
 }
 
-/// The member whose log of a group this is; none for a log that has had no owner.
+/// The owner of a group's log; none if it has never had one.
 pub(crate) fn owner(parts: &Parts, group: GroupId) -> Result<Option<Owner>, String> {
     let label = parts.appender.group(group).label();
     let owner =
@@ -189,7 +187,7 @@ async fn leave(parts: &Parts, group: GroupId) -> Result<Option<Member>, String> 
     forget(parts, group).await.map(|()| None)
 }
 
-/// Forgets what the node holds of a group, and labels it as another member's.
+/// Deletes the node's data of a group, and labels the log with another member id.
 async fn reset(parts: &Parts, group: GroupId, member: Member) -> Result<(), String> {
     let label = Owner::Present(member).label();
     remove(parts, group, vec![(group, Write::Reset), (group, label)]).await
@@ -209,7 +207,7 @@ async fn remove(parts: &Parts, group: GroupId, writes: Vec<(u32, Write)>) -> Res
     done.map_err(|error| error.to_string())
 }
 
-/// Forgets what the node holds of a group that it has left, but not as which member it held it.
+/// Deletes the data of a group that the node has left. The label keeps the former member id.
 pub(crate) async fn forget(parts: &Parts, group: GroupId) -> Result<(), String> {
     let member = owner(parts, group)?.map(|(Owner::Present(it) | Owner::Former(it))| it);
     let label = member.map(|it| (group, Owner::Former(it).label()));

@@ -29,13 +29,13 @@ const PREFER_AFTER: Duration = Duration::from_secs(3);
 /// shards at once, and all their requests would wait.
 const PREFER_WITHIN: Duration = Duration::from_secs(4);
 
-/// How long what is in flight has to reach the heir before leadership is handed over.
+/// Time for entries in flight to reach the successor before leadership is transferred.
 const DRAIN: Duration = Duration::from_millis(200);
 
-/// Longest wait for the next entry to reach an heir that is catching up.
+/// Longest wait for the next entry to reach a successor that is catching up.
 const CATCH_UP_STALL_MAX: Duration = Duration::from_millis(500);
 
-/// Keeps the members of a group as the roster says. Ends when another member is to lead: that one.
+/// Reconciles the members of a group with the roster. Returns the member that should lead instead of this one.
 pub(crate) async fn keep(
     shards: &Router,
     health: &NodeHealth,
@@ -96,9 +96,8 @@ pub(crate) async fn catch_up(group: &Group, heirs: &[Member]) {
     }
 }
 
-/// Hands leadership over once nothing is in flight, and one of the heirs has everything: one that lacks
-/// something would not call an election, and the group would wait for one. If the heir does not take it all
-/// the same, any other leader does as well.
+/// Transfers leadership once nothing is in flight and a successor has the whole log: one that lacks entries would not
+/// call an election, and the group would wait. If the transfer still fails, any other leader will do.
 pub(crate) async fn hand_over(shards: &Router, group: &Group, term: u64, heirs: &[Member]) {
     let context = group.context();
     probe::sometimes!(HandedOver);
@@ -109,7 +108,7 @@ pub(crate) async fn hand_over(shards: &Router, group: &Group, term: u64, heirs: 
         if !status.leads {
             return;
         }
-        // A node that has just come back is sent what it lacks in its own time.
+        // A node that has just returned may still be catching up.
         let whole = heirs.iter().find(|it| lag(&status, **it) == Some(0));
         if let (Some(whole), true) = (whole, status.applied == status.last) {
             break *whole;
@@ -127,7 +126,7 @@ pub(crate) async fn hand_over(shards: &Router, group: &Group, term: u64, heirs: 
         .ok();
 }
 
-/// Changes the members a little. Returns whether they are as they should be.
+/// Makes one membership change. Returns whether the members match the assignment.
 async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, GroupError> {
     let roster = shards.roster();
     let wanted = roster.group_members(group.id());
@@ -146,7 +145,7 @@ async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, G
         return Ok(true);
     }
     let (next, begins) = if status.is_changing && !probe::mutant!(JointConfigUnfinished) {
-        // A change that an earlier leader began, and did not live to end, is ended first.
+        // First completes a change that an earlier leader left unfinished.
         (status.goal.clone(), false)
     } else {
         let next = next_voters(&voters, status);
@@ -210,8 +209,8 @@ fn watchers(shards: &Router, voters: &BTreeSet<Member>) -> BTreeSet<Member> {
     nodes.map(|it| roster.follower(*it)).collect()
 }
 
-/// Whether a quorum of the future voters is there in this moment, and follows. A change that is begun cannot be taken
-/// back: without them the group would have no leader, even if all former voters are there.
+/// Whether a quorum of the future voters is up and follows this leader. A change cannot be rolled back: without them
+/// the group would have no leader, even if all former voters are up.
 async fn are_there(shards: &Router, group: &Group, voters: &BTreeSet<Member>) -> bool {
     let (me, lane) = (group.member(), Lane::usual(group.id()));
     let others = voters.iter().filter(|it| **it != me);
@@ -227,20 +226,20 @@ fn is_close(status: &Status, member: Member) -> bool {
     lag(status, member).is_some_and(|it| it <= probe::knob!(LagMax, LAG_MAX))
 }
 
-/// How many entries a member lacks, as far as the leader knows. None: it has not said that it has any, and
-/// may not be there, or have left.
+/// How many entries a member lacks, as far as the leader knows. None if it has acknowledged nothing: it may be down, or
+/// have left.
 fn lag(status: &Status, member: Member) -> Option<u64> {
     let matched = status.matched.iter().find(|(it, _)| *it == member);
     let matched = matched.filter(|(_, index)| *index > 0 || probe::mutant!(SilentLearnerPromoted));
     matched.map(|(_, index)| status.last.saturating_sub(*index))
 }
 
-/// Whether this node is to lead: not while its disk is nearly full or stalled, its clock is wrong, or it is drained.
+/// Whether this node should lead: not while its disk is nearly full or stalled, its clock is wrong, or it is drained.
 pub(crate) fn is_fit(shards: &Router, health: &NodeHealth, disk: &Disk) -> bool {
     !disk.is_full() && !disk.is_stalled() && !health.skew.is_wrong() && !shards.is_drained()
 }
 
-/// The member that comes first, if it is another one and can lead.
+/// The preferred leader, which is first in the assignment, if it is another member and can lead.
 async fn first_member(shards: &Router, group: &Group, status: &Status) -> Option<Member> {
     let first = shards.roster().group_members(group.id()).into_iter().next()?;
     let (sign, heir) = sign_of_heir(shards, group, status, first).await?;
@@ -264,8 +263,7 @@ pub(crate) fn voters(members: &[Member], status: &Status) -> Vec<Member> {
     stay.chain(go).copied().collect()
 }
 
-/// The member and what its node says of itself, if it is another one, has the whole log or nearly, and its
-/// node is there.
+/// The member and its node's probe response, if it is another member, has nearly the whole log, and is up.
 pub(crate) async fn sign_of_heir(
     shards: &Router,
     group: &Group,

@@ -65,20 +65,16 @@ pub async fn cluster(router: &Router) -> Option<Cluster> {
     Some(described.ok()?.cluster)
 }
 
-/// Why the meta group has not done something.
+/// Why a command to the meta group failed.
 #[derive(Debug)]
 pub enum MetaError<E> {
-    /// It refuses, and says why.
+    /// The meta group refused it.
     Refused(E),
-    /// It may or may not have done it.
+    /// The outcome is unknown.
     Failed(String),
 }
 
 /// Sends a command to the meta group, under an idempotency key of its own.
-///
-/// # Errors
-///
-/// [`MetaError`]
 pub async fn once<C>(
     router: &Router,
     what: &str,
@@ -94,10 +90,6 @@ where
 
 /// Sends a command to the meta group. A repeat under the same idempotency `key` gets the same answer, also from
 /// another node and after a restart.
-///
-/// # Errors
-///
-/// [`MetaError`]
 pub async fn command<C>(
     router: &Router,
     key: String,

@@ -48,7 +48,6 @@ use crate::{detector, duties};
 
 /// Parts and settings of a node.
 pub struct Setup {
-    /// Which node.
     pub node: NodeId,
     /// Its member of the meta group.
     pub meta: Member,
@@ -57,15 +56,12 @@ pub struct Setup {
     pub founders: Vec<Member>,
     /// Context of its tasks.
     pub context: NodeContext,
-    /// The way to the other nodes.
     pub transport: Arc<dyn Transport>,
     /// The system clock.
     pub clock: Arc<dyn Clock>,
-    /// The log.
     pub appender: Appender,
-    /// Whether the log has ever been damaged: a group that is not in it may have been.
+    /// Whether the log has ever been damaged: a group that is missing from it may have been lost.
     pub is_log_broken: bool,
-    /// The rows.
     pub engine: Arc<dyn Engine>,
     /// `FoundationDB`, if the rows of all shards but the meta group are there.
     pub fdb: Option<Fdb>,
@@ -73,20 +69,20 @@ pub struct Setup {
     pub offload: Offload,
     /// Runs slow handlers.
     pub handlers: Offload,
-    /// Notices handlers that crash or hang.
+    /// Detects handlers that crash or hang.
     pub monitor: Option<Arc<dyn Monitor>>,
     /// The registered kinds.
     pub registry: Arc<Registry>,
     /// Limits of the executors.
     pub knobs: Knobs,
-    /// Time and sizes of the groups.
+    /// Timeouts and log retention of the groups.
     pub timing: Timing,
     /// Silence after which a node's replicas are reassigned to other nodes.
     pub replace_after: Duration,
-    /// Usage of the disk, as the server measures it. While it is nearly full, only commands are taken that make
-    /// room.
+    /// Usage of the disk, as the server measures it. While it is nearly full, only commands that free space are
+    /// accepted.
     pub disk: Arc<Disk>,
-    /// Bytes of the log above which the node flushes its rows and forgets what they hold.
+    /// Log size above which the node flushes its rows and purges the entries that they cover.
     pub log_bytes_max: u64,
     /// Called on every change of rows.
     pub watch: Watch,
@@ -102,8 +98,8 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts a node. Call it inside the runtime that runs its shards. `on_failure` is called when it
-    /// cannot go on: when a part of it fails again and again, as everything does when the rows have.
+    /// Starts a node. Call it inside the runtime that runs its shards. `on_failure` is called when the root supervisor
+    /// gives up: a task keeps failing, as all do after a failure of the engine.
     ///
     /// # Errors
     ///
@@ -121,7 +117,7 @@ impl Node {
         let (notify, known) = (setup.watch, AtomicU64::new(0));
         let watch = move |changed: &Changed<'_>| {
             notify(changed);
-            // A copy of the meta group that begins a new life reads again what the node knows already.
+            // A replica of the meta group that rejoins under a new id replays rosters older than the known one.
             if changed.group == META.0
                 && (known.fetch_max(changed.applied, Ordering::Relaxed) < changed.applied
                     || probe::mutant!(RosterRewinds))
@@ -174,7 +170,6 @@ impl Node {
         Ok(Self { host, context, top, mailboxes: Mailboxes::default() })
     }
 
-    /// The way to the shards.
     pub fn router(&self) -> &Router {
         self.host.router()
     }
@@ -189,7 +184,6 @@ impl Node {
         &self.top
     }
 
-    /// The mailboxes of this node.
     pub fn mailboxes(&self) -> &Mailboxes {
         &self.mailboxes
     }
@@ -218,7 +212,7 @@ impl Node {
         self.host.0.clock.clone()
     }
 
-    /// A number that tells this life of the node from all others, and when it has begun.
+    /// The random id of this run of the node, and when it started.
     pub(crate) fn life(&self) -> (u64, Moment) {
         (self.host.0.life, self.host.0.begun)
     }
@@ -249,7 +243,7 @@ impl Node {
         &self.host.0.disk
     }
 
-    /// The nodes that have been silent for so long that what they hold is made anew on others.
+    /// The nodes that have been silent for so long that their replicas are rebuilt on others.
     pub fn gone(&self) -> BTreeSet<NodeId> {
         self.host.health().detector.silent(self.host.0.replace_after, self.context.now())
     }
@@ -268,8 +262,7 @@ impl Node {
         timeout(time_limit, self.mailboxes.put(to, message)).await.unwrap_or(Delivery::Unknown)
     }
 
-    /// How every node of the cluster is doing, as far as this one knows them; none of one that counts as
-    /// down, or does not say so within a second.
+    /// Status reports of all known nodes; none for a node that is down, or does not answer within a second.
     pub async fn reports(&self) -> BTreeMap<NodeId, Option<NodeReport>> {
         let (router, me) = (self.router(), self.router().peers().me());
         let nodes: Vec<_> = router.roster().nodes.keys().copied().collect();
@@ -308,12 +301,12 @@ impl Node {
         self.host.counters()
     }
 
-    /// How this node is doing.
+    /// Status report of this node.
     pub async fn report(&self) -> NodeReport {
         self.host.report().await
     }
 
-    /// Takes in what another node sent.
+    /// Handles a message from another node.
     pub fn receive(&self, from: NodeId, message: Bytes) {
         let peers = self.router().peers();
         // A stalled node would accept work that it never does. If it is silent, the others count it as down.
@@ -339,7 +332,7 @@ impl Node {
         }
     }
 
-    /// A question for a member of a group. For one that is not here, or another one now, the node answers.
+    /// Dispatches a Raft request to its member. If that member is not here, the node sends an error response.
     fn replicate(&self, incoming: Incoming) {
         let Incoming { mut body, question: Some(question), .. } = incoming else { return };
         let Some((group, member)) = raft::address(&mut body) else { return };
@@ -419,13 +412,13 @@ impl Node {
         }
     }
 
-    /// Answers a question once it is known how.
+    /// Sends the response to a request once it is ready.
     fn answer(&self, question: Question, reply: impl Future<Output = Reply> + Send + 'static) {
         let peers = self.router().peers().clone();
         self.context.spawn(async move { peers.answer(question, &reply.await.encode()) });
     }
 
-    /// What the shards of a group were sent lately went to the wrong node: if the right one is known now, it goes there.
+    /// Handles a redirect: if it names a new leader, the shards resend what they sent to the wrong node.
     fn redirect(&self, shard: ShardId, leader: Option<NodeId>) {
         if !self.router().learn(shard, leader) {
             return;
@@ -463,10 +456,10 @@ impl Node {
 /// Delay that simulations inject.
 pub(crate) const LATE: Duration = Duration::from_millis(300);
 
-/// What the node knows of the cluster when it starts, if it may be a part of it.
+/// The roster that the node starts with. Fails if the cluster's release is newer than this program.
 fn first_roster(engine: &dyn Engine) -> Result<Roster, String> {
-    // One that cannot be read is as good as none: this copy of the meta group is given up, and the
-    // node hosts nothing else until it has the rows of others.
+    // An unreadable roster counts as empty: this replica of the meta group is discarded, and the node hosts nothing
+    // else until it has received a snapshot.
     let roster = read_roster(engine).unwrap_or_default();
     if roster.release() <= Release::NEWEST {
         return Ok(roster);

@@ -2,7 +2,7 @@
 
 use cluster::request::{Answer, Failure, Request, Verb};
 
-/// Requests to one shard that are tried until each is settled, or time is up.
+/// Requests to one shard, retried until each has a final outcome or the deadline passes.
 pub(crate) struct Open(Vec<Entry>);
 
 struct Entry {
@@ -13,7 +13,6 @@ struct Entry {
 }
 
 impl Open {
-    /// Nothing is tried yet.
     pub(crate) fn new(requests: Vec<Request>) -> Self {
         let entry = |request| Entry { request, answer: None, in_doubt: false };
         Self(requests.into_iter().map(entry).collect())
@@ -29,7 +28,8 @@ impl Open {
         self.0.iter().all(Entry::is_settled)
     }
 
-    /// The answers to what was unsettled and `is_asked`, in order. None: whether it has arrived is unknown.
+    /// Records the answers to the unsettled requests that `is_asked` selects, in order. None if the outcome of the
+    /// attempt is unknown.
     pub(crate) fn answered(
         &mut self,
         is_asked: impl Fn(&Request) -> bool,
@@ -42,7 +42,7 @@ impl Open {
         }
     }
 
-    /// Time is up, or everything is settled: the answers in order.
+    /// Returns the final answers, in order.
     pub(crate) fn end(self) -> Vec<Answer> {
         probe::sometimes!(TimeUp, !self.is_settled());
         self.0.into_iter().map(Entry::end).collect()
@@ -59,7 +59,7 @@ impl Entry {
     fn is_settled(&self) -> bool {
         match &self.answer {
             None | Some(Answer::Failure(Failure::Moved | Failure::Unknown)) => false,
-            // An earlier attempt may wait where there was room.
+            // An earlier attempt may still be queued on a node that accepted it.
             Some(Answer::Failure(Failure::Overloaded)) => !self.in_doubt,
             Some(Answer::Outcome(_) | Answer::Failure(_)) => true,
         }
@@ -80,7 +80,7 @@ impl Entry {
     }
 }
 
-/// Whether every attempt at the same request fails like this.
+/// Whether a failure is deterministic, so that every attempt would get it.
 fn is_always_so(failure: &Failure) -> bool {
     match failure {
         Failure::NoSuchShard

@@ -31,8 +31,8 @@ pub(crate) fn after(attempts: u32, context: &NodeContext) -> Duration {
     Backoff::new(MIN, probe::knob!(AttemptPause, MAX)).jittered(attempts, context.seed())
 }
 
-/// Waits, but no longer than until this node hears of a new leader or group of a shard. Returns whether it has: what was
-/// tried before says nothing then.
+/// Sleeps, but wakes early when this node learns of a new leader or group of the shard. Returns whether it did: earlier
+/// attempts then say nothing about the next.
 pub(crate) async fn or_news(pause: Duration, router: &Router, shard: ShardId) -> bool {
     let (context, group) = (router.peers().context(), router.group_of(shard));
     tokio::select! {

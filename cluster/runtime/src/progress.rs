@@ -25,7 +25,7 @@ const NEAR_MAX: Duration = Duration::from_secs(3);
 /// A disk is stalled when one write to the log has waited this long. Cloud disks pause for a few seconds now and then.
 const DISK_STALL_MAX: Duration = Duration::from_secs(10);
 
-/// How far each copy has come, and since when; how each node has answered.
+/// Tracks the progress of each replica, and the responsiveness of each node.
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
     steps: Shared<BTreeMap<GroupId, Step>>,
@@ -34,7 +34,7 @@ pub(crate) struct Progress {
 
 #[derive(Debug, Default)]
 struct Asked {
-    /// The last time that brought an answer.
+    /// When the last answered probe was sent.
     answered: Option<Moment>,
     /// Unanswered probes since then. Counted rather than timed: time also passes while this node is
     /// suspended.
@@ -87,7 +87,7 @@ impl Progress {
         self.asked.with(|it| it.get(&node).map(|it| it.round_trip)).unwrap_or_default()
     }
 
-    /// A node has been asked at some moment, and has answered after some time, or not.
+    /// Records a probe of a node: when it was sent, and its round trip if it was answered.
     fn record(&self, node: NodeId, asked: Moment, took: Option<Duration>) {
         self.asked.with(|all| {
             let it = all.entry(node).or_default();
@@ -102,7 +102,7 @@ impl Progress {
         });
     }
 
-    /// A copy has been looked at: up to where it has applied its log, and where that ends.
+    /// Records a replica's applied index and the end of its log.
     fn seen(&self, group: GroupId, applied: u64, last: u64, now: Moment) {
         self.steps.with(|steps| {
             let step = steps.entry(group).or_insert(Step { applied, since: now });
@@ -147,7 +147,7 @@ pub(crate) async fn watch_storage(parts: &Parts) {
     }
 }
 
-/// Asks every node, as long as this one lives.
+/// Probes every node periodically, as long as this one lives.
 pub(crate) async fn watch(parts: &Parts) {
     let router = &parts.router;
     let context = router.peers().context().clone();

@@ -67,7 +67,8 @@ pub(crate) async fn keep(parts: &Parts) {
     tokio::join!(announcing, parts.rpc.serve(SERVICE, async |body| agree(parts, &body)));
 }
 
-/// Quiesces the groups that are as they were `before`, and no others. Returns those that might be next time.
+/// Quiesces the groups whose state is unchanged since `before`, and no others. Returns the candidates for the next
+/// round.
 async fn announce(parts: &Parts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     let may_rest = is_fit(&parts.router, &parts.health, &parts.disk);
@@ -126,7 +127,7 @@ fn settled_state(parts: &Parts, roster: &Roster, group: &Group) -> Option<Idle> 
     Idle::of(&status).filter(|_| is_as_assigned && is_replicated)
 }
 
-/// Quiesces the followers that are as their leader says.
+/// Quiesces the followers whose state matches their leader's.
 fn agree(parts: &Parts, body: &Bytes) -> Vec<u8> {
     let mut list = IdleGroups::decode(body).unwrap_or_default();
     list.0.retain(|idle| {

@@ -98,10 +98,6 @@ enum Phase {
 
 impl Node {
     /// Whether this node counts for the quorum of each of its groups. It waits for nothing, and asks no other node.
-    ///
-    /// # Errors
-    ///
-    /// Why it does not.
     pub fn readiness(&self) -> Result<(), NotReady> {
         assess(self.parts())?;
         let is_migrating = self.parts().health.readiness.0.with(|it| it.is_migrating);
@@ -290,7 +286,6 @@ fn predecessor(roster: &Roster, me: NodeId) -> Option<NodeId> {
 }
 
 impl Unready {
-    /// For people.
     pub fn why(self) -> &'static str {
         match self {
             Self::NotStarted => "replica not started yet",

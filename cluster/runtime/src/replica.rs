@@ -24,13 +24,13 @@ use crate::leadership::{Leadership, QuorumLost};
 use crate::member_id::{self, Owner};
 use crate::router::Router;
 
-/// Most questions of other members that wait. More are dropped, as a network might.
+/// Most queued Raft requests from other members. More are dropped, as a network might.
 const QUESTIONS_MAX: usize = 1_024;
 
 /// Poll interval for whether a member has left.
 const LEAVE_PERIOD: Duration = Duration::from_secs(5);
 
-/// Pause before a shard that this node leads and lost begins another life.
+/// Pause before a shard is activated again after it was lost on its leader.
 pub(crate) const LIFE_PAUSE: Duration = Duration::from_millis(20);
 
 /// A member of a group that runs on this node.
@@ -83,7 +83,7 @@ async fn run_member(parts: &Arc<Parts>, id: GroupId) -> Result<Exit, String> {
     let hosting = Hosting { router: parts.router.clone(), id };
     let ended = Replica { parts, id, group: &group }.attend().await;
     drop(hosting);
-    // The next member has the log to itself: what this one wrote late would be taken for its own.
+    // Waits for the stop: a late write of this member would end up in the log of the next one.
     if !probe::mutant!(ReplicaStopUnawaited) {
         group.stop().await;
     }
@@ -180,8 +180,8 @@ impl Replica<'_> {
         }
     }
 
-    /// Makes a group of the members that it begins with, if there is none yet. Each of them
-    /// says the same: it does not matter which comes first. Returns whether nothing is left to do.
+    /// Initializes the group with its founding members, unless it exists. All founders propose the same, so their order
+    /// does not matter. Returns whether nothing is left to do.
     async fn found(&self) -> Result<bool, String> {
         let roster = self.parts.router.roster();
         let migrations = roster.homes.values().filter_map(|it| it.migration.as_ref());
@@ -205,9 +205,8 @@ impl Replica<'_> {
         Ok(true)
     }
 
-    /// Whether the member has no part in its group any more: neither assignment nor group name it. If they
-    /// should again, it will be under another member id. Every node follows the meta group, some of them late: a
-    /// roster that is older than the member says nothing of it.
+    /// Whether neither the assignment nor the group lists this member any more. If the node returns, it gets another
+    /// member id. A roster that is older than the member is ignored, since it may just be stale.
     async fn has_left(&self) -> bool {
         let (id, member) = (self.id, self.group.member());
         let roster = self.parts.router.roster();
@@ -221,8 +220,8 @@ impl Replica<'_> {
         members.is_some_and(|it| it.lack(member)) && !probe::mutant!(CopyLeftBehind)
     }
 
-    /// Asks for the next life of this replica of the meta group: if that life was assigned and then
-    /// forgotten in a crash, the group sends the replica nothing any more.
+    /// Requests the next member id for this replica of the meta group: if one was assigned and then forgotten in a
+    /// crash, the group sends the replica nothing any more.
     async fn learn_life(&self) {
         let Some(members) = self.parts.router.members(META.0).await else { return };
         let node = self.group.member().node;
@@ -235,8 +234,7 @@ impl Replica<'_> {
     }
 }
 
-/// Answers other members: begins with each question in the order of arrival, and does not wait for
-/// one before the next.
+/// Handles the Raft requests of other members concurrently, starting each in the order of arrival.
 async fn answer(group: Group, peers: Peers, mut questions: mpsc::Receiver<(Question, Bytes)>) {
     let mut under_way: FuturesUnordered<BoxFuture<'static, (Question, Bytes)>> =
         FuturesUnordered::new();
@@ -253,7 +251,7 @@ async fn answer(group: Group, peers: Peers, mut questions: mpsc::Receiver<(Quest
     }
 }
 
-/// Forgets a group with its hosting, and stops the member that is still there then.
+/// On drop, unregisters a group from the router and stops its member.
 struct Hosting {
     router: Router,
     id: GroupId,

@@ -31,17 +31,17 @@ use crate::shard::{Inbox, Item};
 use crate::tracer::Tracer;
 use crate::wire::{Members, Message, Reply};
 
-/// How long a node may stay silent about a question, before the next node is asked.
+/// Timeout of an attempt without a sign of progress, after which the next node is tried.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Most nodes that are asked in turn for the members of a group: a node's hint about the leader only
 /// helps the next attempt.
 const REDIRECTS_MAX: u32 = 3;
 
-/// The lane of what is not replication: far above every group.
+/// The lane for all traffic except replication. Its number is far above every group's.
 pub(crate) const LANE: Lane = Lane::usual(1 << 31);
 
-/// The way to every shard. Clones share state.
+/// Routes requests and messages to the leader of any shard. Clones share state.
 #[derive(Clone)]
 pub struct Router(Arc<Inner>);
 
@@ -67,8 +67,7 @@ pub(crate) enum Target {
 }
 
 impl Router {
-    /// The way from one node. `seeds` are asked for the meta group while the roster is empty; nodes that
-    /// `health` calls down are not asked.
+    /// `seeds` are asked for the meta group while the roster is empty. Nodes that `health` counts as down are skipped.
     pub(crate) fn new(
         peers: Peers,
         roster: watch::Receiver<Arc<Roster>>,
@@ -95,17 +94,17 @@ impl Router {
         self.0.roster.borrow().clone()
     }
 
-    /// Where a request belongs, as far as this node knows.
+    /// The shard of an address, by this node's roster.
     pub(crate) fn shard_for(&self, to: &Address) -> Result<ShardId, Failure> {
         self.0.roster.borrow().shard_for(to)
     }
 
-    /// The nodes and shards, as they change.
+    /// Subscribes to changes of the roster.
     pub fn rosters(&self) -> watch::Receiver<Arc<Roster>> {
         self.0.roster.clone()
     }
 
-    /// Whether an operator has this node give everything away.
+    /// Whether an operator is draining this node.
     pub fn is_drained(&self) -> bool {
         self.roster().drains.contains_key(&self.peers().me())
     }
@@ -127,12 +126,10 @@ impl Router {
         self.0.health.progress.is_reachable(node, self.peers().context().now())
     }
 
-    /// The tracer of this node.
     pub fn tracer(&self) -> &Arc<Tracer> {
         &self.0.tracer
     }
 
-    /// The other nodes.
     pub fn peers(&self) -> &Peers {
         &self.0.peers
     }
@@ -179,8 +176,8 @@ impl Router {
         self.0.leaders.learn_time(shard, time);
     }
 
-    /// Asks entities of one shard, and yields the answers in order. Attempts are repeated under the
-    /// names that the requests have, until `deadline` by this node's clock, and follow entities that a split moves.
+    /// Sends requests to entities of one shard, and returns the answers in order. Retries keep their command ids, last
+    /// until `deadline` by this node's clock, and follow entities that a split moves.
     pub async fn ask(
         &self,
         shard: ShardId,
@@ -215,7 +212,7 @@ impl Router {
                 let requests = open.unsettled().filter(|it| is_asked(it)).cloned().collect();
                 let asking = || self.attempt(next, requests, attempt, wanted_until);
                 let answers = if wanted_until > deadline {
-                    // Boxed: other requests need no room for it.
+                    // Boxed, to keep the future of other requests small.
                     Box::pin(self.await_long(next, asking(), &mut deadline, wanted_until)).await
                 } else {
                     asking().await
@@ -239,9 +236,8 @@ impl Router {
         open.end()
     }
 
-    /// Where the leader of a shard may be: where a node has said lately; where this node's member of the
-    /// group believes it is; every second time, and when it is unknown, one member after the other. Not on
-    /// a node that counts as down, unless they all do.
+    /// Picks the node for an attempt: the cached leader, else the leader known to the local member. On every second
+    /// attempt, or without either, it tries the members in turn. It skips nodes that count as down, unless all do.
     pub(crate) fn target(&self, shard: ShardId, attempt: u32) -> Target {
         if let Some(inbox) = self.inbox(shard) {
             return Target::Here(inbox);
@@ -274,7 +270,7 @@ impl Router {
         others.get(attempt as usize / 2 % others.len().max(1)).copied()
     }
 
-    /// A node has named the leader of a shard, or does not know it. Returns whether it is news.
+    /// Records a node's hint about the leader of a shard. Returns whether the cached leader changed.
     pub fn learn(&self, shard: ShardId, leader: Option<NodeId>) -> bool {
         self.learn_of_group(self.group_of(shard), leader)
     }
@@ -304,11 +300,7 @@ impl Router {
         None
     }
 
-    /// Asks the leader of a shard what this node follows of it. None: it does not know the session.
-    ///
-    /// # Errors
-    ///
-    /// [`NoAnswer`]
+    /// Sends a subscription poll to the leader of a shard. None if the leader does not know the session.
     pub(crate) async fn watch(
         &self,
         shard: ShardId,
@@ -335,13 +327,13 @@ impl Router {
         if let Reply::Watched(watched) = reply { Ok(watched) } else { Err(NoAnswer) }
     }
 
-    /// Answers a node that follows a shard that this node may lead.
+    /// Handles a subscription poll for a shard that this node may lead.
     pub(crate) async fn watch_here(&self, shard: ShardId, from: NodeId, watch: Watch) -> Reply {
         let hosted = self.hosted(shard).unwrap_or_default();
         if let Some(inbox) = hosted.inbox.filter(|_| !probe::buggify!(WatchUnanswered)) {
             let (sender, receiver) = oneshot::channel();
             let is_sent = inbox.send(Item::Watch(from, watch, sender)).is_ok();
-            // A shard that ends without a word has not confirmed that it leads.
+            // An activation that ends without answering has not confirmed its leadership.
             if is_sent && let Ok(watched) = receiver.await {
                 return Reply::Watched(watched);
             }
@@ -361,7 +353,7 @@ impl Router {
         self.reply_of_leader(group, node, asked)
     }
 
-    /// Decodes the reply of a node that may lead a group, and learns from it who does.
+    /// Decodes the reply of a node that may lead a group, and updates the leader cache from it.
     pub(crate) fn reply_of_leader(
         &self,
         group: GroupId,

@@ -144,7 +144,7 @@ impl Rpc {
         (node, self.call(node, service, body, limit).await.ok())
     }
 
-    /// Takes the call of another node.
+    /// Handles a call from another node.
     pub(crate) fn receive(&self, incoming: Incoming) {
         let Incoming { body, question: Some(question), .. } = incoming else { return };
         let peers = self.router.peers().clone();

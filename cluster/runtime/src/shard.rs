@@ -30,11 +30,10 @@ use crate::ledgers::OpenLedger;
 use crate::tracer::Tracer;
 use crate::workers::ShardWorkers;
 
-/// Most items on their way to one shard. Above it requests are refused, and envelopes sent again
-/// later.
+/// Capacity of a shard's input queue. Above it requests are refused, and envelopes are resent later.
 pub const INBOX_MAX: usize = 8_192;
 
-/// Most items taken in before the executor has its turn.
+/// Most inputs dequeued before the executor runs.
 const ITEMS_TURN: usize = 1_024;
 
 /// Longest sleep: bounds how late a jump of the clock is noticed.
@@ -43,25 +42,25 @@ const SLEEP_MAX: Duration = Duration::from_millis(500);
 /// Sleep while nothing is due. Stored replies expire meanwhile.
 const IDLE_SLEEP: Duration = Duration::from_secs(10);
 
-/// How long what comes to a shard waits for it to serve. Then requests are turned away, and nothing is in
-/// doubt: a shard that cannot be opened must not look like one that is slow.
+/// How long inputs wait for a shard to start serving. Requests are then refused with a definite outcome: a shard that
+/// cannot be opened must not look like one that is slow.
 const OPENING_MAX: Duration = Duration::from_millis(100);
 
 /// Input of a shard.
 pub enum Item {
-    /// A request, the handle for its answer, and when it has to have begun.
+    /// A request, the handle for its answer, and the deadline for starting it.
     Request(Request, ReplyHandle, Moment),
     /// Input from another shard, or a change of subscriptions.
     Input(Input),
-    /// How it is doing.
+    /// Requests the status of the executor.
     Status(oneshot::Sender<Status>),
     /// See [`Executor::suspend`] and [`Executor::saving_steps`].
     Suspend(oneshot::Sender<(bool, u64)>),
-    /// A node follows it. None: the session is not known.
+    /// A subscriber's poll. The response is none if the session is unknown.
     Watch(NodeId, Watch, oneshot::Sender<Option<Watched>>),
 }
 
-/// The way to a shard that this node leads. Clones share state.
+/// Sender of a leader shard's input queue. Clones share state.
 #[derive(Clone, Debug)]
 pub struct Inbox(mpsc::Sender<Item>);
 
@@ -69,32 +68,30 @@ pub struct Inbox(mpsc::Sender<Item>);
 pub enum Said {
     /// To another shard.
     Output(Output),
-    /// To a node that follows it.
+    /// To a subscribed node.
     Frame(NodeId, Frame),
 }
 
 /// Receives the output of a shard.
 pub type Outlet = Arc<dyn Fn(Said) + Send + Sync>;
 
-/// A life of a shard on this node.
+/// One activation of a shard on this node, with all that it needs to run.
 pub struct Life {
     /// Parts of the executor.
     pub setup: Setup,
     /// The roster, for its splits and its pause.
     pub rosters: watch::Receiver<Arc<Roster>>,
-    /// The group of the shard.
     pub group: Group,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
     /// Receives the shard's output.
     pub outlet: Outlet,
-    /// The node's disk.
     pub disk: Arc<Disk>,
     /// Takes the shard's spans.
     pub tracer: Arc<Tracer>,
     /// Runs slow handlers.
     pub handlers: Offload,
-    /// Notices handlers that crash or hang.
+    /// Detects handlers that crash or hang.
     pub monitor: Option<Arc<dyn Monitor>>,
     /// Takes the time of all handlers.
     pub costs: Arc<Costs>,
@@ -102,17 +99,16 @@ pub struct Life {
     pub is_winding_down: Arc<AtomicBool>,
 }
 
-/// Why a life has ended.
+/// Why an activation has ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum End {
     /// The node may have lost the shard.
     Lost,
-    /// A split has changed the slots of the shard. The next life can begin at once.
+    /// A split has changed the slots of the shard. The next activation can begin at once.
     Split,
 }
 
 impl Inbox {
-    /// An inbox and what comes into it.
     pub fn new() -> (Self, mpsc::Receiver<Item>) {
         let (sender, receiver) = mpsc::channel(probe::knob!(InboxItems, INBOX_MAX));
         (Self(sender), receiver)
@@ -159,7 +155,7 @@ fn refused(item: Item, failure: Failure) -> Failure {
     failure
 }
 
-/// Answers what came to a shard that does not live here any more: nothing of it has happened.
+/// Refuses the queued inputs of a shard that has left this node. None of them has had an effect.
 pub(crate) fn reject_all(items: &mut mpsc::Receiver<Item>) {
     items.close();
     while let Ok(item) = items.try_recv() {
@@ -167,7 +163,7 @@ pub(crate) fn reject_all(items: &mut mpsc::Receiver<Item>) {
     }
 }
 
-/// A life under way.
+/// Event loop of a running activation.
 struct Living {
     life: Life,
     executor: Executor,
@@ -185,7 +181,7 @@ struct Waiting {
     watchers: BTreeMap<u64, Watcher>,
 }
 
-/// A node that waits for positions.
+/// A subscriber that waits for stream offsets.
 struct Watcher {
     node: NodeId,
     session: u64,
@@ -238,7 +234,7 @@ impl Life {
             }
             if living.executor.has_work() && living.executor.is_serving() {
                 living.take_ready(items);
-                // Others on this thread have their turn.
+                // Lets other tasks on this thread run.
                 tokio::task::yield_now().await;
                 continue;
             }
@@ -367,8 +363,8 @@ impl Living {
         }
     }
 
-    /// A node follows the shard. The question for positions goes the way of all questions: its answer
-    /// comes when everything before it has been published.
+    /// Handles a subscriber's poll. Reads the offsets through the executor's queue, so that earlier publications are
+    /// sent first.
     fn watch(&mut self, node: NodeId, watch: Watch, sender: oneshot::Sender<Option<Watched>>) {
         let now = self.life.group.context().now();
         let Some(inputs) = self.audience.watch(node, &watch, now) else {
@@ -397,7 +393,7 @@ impl Living {
         }
     }
 
-    /// Answers a node that follows the shard.
+    /// Answers a subscriber's poll.
     fn confirm(&mut self, Watcher { node, session, sender }: Watcher, answer: Answer) {
         let lasts = match answer {
             Answer::Outcome(Outcome::Reply(bytes)) => Lengths::decode(&bytes).ok(),
@@ -418,7 +414,7 @@ impl Waiting {
     }
 }
 
-/// Asks a shard for positions of streams.
+/// Builds the query for the last offsets of some streams.
 fn positions(shard: ShardId, streams: Vec<StreamId>) -> Request {
     let body = Positions { streams }.encoded(Release::NEWEST);
     let to = Address { kind: Shards::TAG, key: shard.to_bytes() };

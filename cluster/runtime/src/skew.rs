@@ -62,7 +62,7 @@ struct Verdict {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reading {
     time: Time,
-    /// How far that can be off: half of the round trip.
+    /// Uncertainty of the reading: half of the round trip.
     error: Duration,
     at: Moment,
 }
@@ -84,7 +84,7 @@ impl Reading {
 }
 
 impl Skew {
-    /// Whether most clocks are surely ahead of the one here, or behind it, by more than it may be off.
+    /// Whether most clocks are certainly ahead of the local one, or behind it, by more than the tolerance.
     pub(crate) fn is_wrong(&self) -> bool {
         self.verdict.with(|it| it.is_wrong)
     }

@@ -20,7 +20,7 @@ const HANDOVER_PERIOD: Duration = Duration::from_millis(50);
 /// Shortest pause between the measurements of two shards.
 const MEASURE_PAUSE: Duration = Duration::from_secs(5);
 
-/// The pause is so many times as long as the measurement before it, at least.
+/// Minimum ratio of the pause to the duration of the measurement before it.
 const MEASURE_REST: u32 = 20;
 
 /// A shard is measured about once in the time that it would take to reach the limit at this rate.

@@ -146,7 +146,7 @@ impl Tenant {
     }
 }
 
-/// The inbox of a shard that is served. Dropped, it is taken from the router, and turns away what is in it.
+/// The input queue of a serving shard. On drop it is unregistered from the router, and its inputs are refused.
 struct OpenInbox<'a> {
     tenant: &'a Tenant,
     items: mpsc::Receiver<Item>,

@@ -39,13 +39,13 @@ pub enum Message {
     Elsewhere(ShardId, Option<NodeId>),
     /// Asks for the members of the group with this number. Answered with a [`Reply`].
     Members(ShardId),
-    /// Whether the other is there.
+    /// Liveness probe.
     Probe,
-    /// How the other is doing. Answered with a [`Reply`].
+    /// Requests a status report. Answered with a [`Reply`].
     Report,
-    /// A node follows a shard. Answered with a [`Reply`].
+    /// A subscriber's poll. Answered with a [`Reply`].
     Watch(ShardId, Watch),
-    /// What has changed in a shard that the other follows.
+    /// Changes of a shard, for a subscriber.
     Frame(ShardId, Frame),
     /// Shutdown notice: the node leads nothing any more. Names the new leaders that it knows, by the numbers of their groups.
     Ending(BTreeMap<ShardId, NodeId>),
@@ -55,51 +55,48 @@ pub enum Message {
     Part(AnswerPart),
 }
 
-/// What comes back for [`Message::Requests`].
+/// Response to a [`Message`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Reply {
     /// The answers in order, and the time of the shard.
     Answers(Vec<Answer>, Time),
-    /// The shard is not led here, but there, if that is known.
+    /// This node does not lead the shard. Names the leader, if known.
     NotHere(Option<NodeId>),
     /// The members of the group, confirmed by a quorum.
     Members(Members),
     /// The node is up, and this is the time on its system clock.
     Here(Sign, Time),
-    /// The other is doing like this.
     Report(NodeReport),
-    /// A shard is followed; none when its leader does not know the session.
+    /// Response to a poll; none if the leader does not know the session.
     Watched(Option<Watched>),
-    /// What became of a [`Message::Mail`].
+    /// Outcome of a [`Message::Mail`].
     Delivery(Delivery),
     /// Answers without their bytes, which are too many for a message.
     Held(Vec<Answer>, Time, Held),
 }
 
-/// What a node that is there says of itself.
+/// A node's state, in response to a liveness probe.
 #[data]
 pub enum Sign {
-    /// It stays, and can lead.
+    /// It can lead.
     Fit,
-    /// It stays, but another node should lead: its disk is nearly full, its clock is wrong, or it is drained.
+    /// Another node should lead: this one's disk is nearly full, its clock is wrong, or it is drained.
     Unfit,
-    /// It is about to end: it is to lead nothing.
+    /// It is shutting down, and must not lead.
     Leaving,
 }
 
 /// The members of a group.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Members {
-    /// The voters.
     pub voters: BTreeSet<Member>,
-    /// The learners.
     pub learners: BTreeSet<Member>,
     /// Whether a change of them is under way.
     pub is_changing: bool,
 }
 
 impl Members {
-    /// Whether these are the voters, and will be.
+    /// Whether exactly these are the voters, with no change under way.
     pub fn are(&self, voters: &BTreeSet<Member>) -> bool {
         self.voters == *voters && !self.is_changing
     }
@@ -189,7 +186,7 @@ enum FailureV1 {
     RepeatedRefusal(Vec<u8>, Vec<u8>),
 }
 
-/// Failures without details. Never reordered: their places are what is sent.
+/// Failures without details. Never reordered: their indexes are sent.
 const FAILURES: [Failure; 12] = [
     Failure::Moved,
     Failure::NoSuchShard,
@@ -463,7 +460,7 @@ impl From<Failure> for FailureV1 {
 }
 
 impl From<FailureV1> for Failure {
-    /// What a later release means by a number we do not know is unknown.
+    /// A code from a later release decodes as an unknown outcome.
     fn from(failure: FailureV1) -> Self {
         let repeated = |checkpoint: Vec<u8>, outcome| {
             Self::Repeated(Box::new(FirstCommand { checkpoint: checkpoint.into(), outcome }))

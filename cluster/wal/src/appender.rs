@@ -40,7 +40,7 @@ struct Queue {
     is_closed: bool,
 }
 
-/// Writes out what was submitted: batch by batch, each durable before the next is written.
+/// Writes submissions in batches (group commit). Each batch is durable before the next is written.
 pub struct Writer {
     files: Files,
     inner: Arc<Inner>,
@@ -97,8 +97,8 @@ impl Appender {
         held.map(|(group, _)| group).collect()
     }
 
-    /// Lets readers see writes, and hands them over to be written. They take their places in the
-    /// order of the calls. `done` is called when they are durable, in this order too.
+    /// Makes writes visible to readers, and queues them for the writer in the order of the calls. `done` is called when
+    /// they are durable, in the same order.
     ///
     /// # Errors
     ///
@@ -152,14 +152,14 @@ impl Appender {
         self.0.segments.count()
     }
 
-    /// Nothing more is submitted: a writer that waits ends once all is durable.
+    /// Stops submissions. The writer ends once all are durable.
     pub fn close(&self) {
         self.0.queue.with(|queue| queue.is_closed = true);
         self.0.queue.notify();
     }
 }
 
-/// Checks writes against what the groups will be after those before.
+/// Validates each write against the state that the earlier ones leave.
 fn check(writes: &[(GroupId, Write)], logs: &[GroupLog]) -> io::Result<()> {
     let mut smalls: BTreeMap<GroupId, Small> = BTreeMap::new();
     for ((group, write), log) in writes.iter().zip(logs) {
@@ -181,7 +181,7 @@ fn check(writes: &[(GroupId, Write)], logs: &[GroupLog]) -> io::Result<()> {
 }
 
 impl Writer {
-    /// Waits until something was submitted. Returns whether anything can come.
+    /// Waits for a submission. Returns false once the log is closed and drained.
     pub(crate) fn wait(&self) -> bool {
         self.inner.queue.wait_for(|queue| {
             let is_over = queue.is_closed && queue.waiting.is_empty();

@@ -1,4 +1,4 @@
-//! A folder of a real disk.
+//! The file system port on a real disk.
 
 use std::fs::{self, OpenOptions};
 use std::io::Read;
@@ -19,7 +19,7 @@ pub const RESERVE_BYTES: u64 = 64 << 20;
 
 const RESERVE: &str = "reserve";
 
-/// How long a removed file is kept open, for itself and for each one that waits before it.
+/// How long a removed file is kept open, per file in the queue.
 const CLOSE_DELAY: Duration = Duration::from_millis(100);
 
 /// Longest time for which it is kept open, so that a busy log frees its room as fast as it takes it.
@@ -56,10 +56,6 @@ impl DiskFolder {
     }
 
     /// Bytes that are free on the disk.
-    ///
-    /// # Errors
-    ///
-    /// The operating system's error.
     pub fn free_bytes(&self) -> io::Result<u64> {
         let disk = rustix::fs::statvfs(&self.path)?;
         Ok(disk.f_bavail.saturating_mul(disk.f_frsize))

@@ -8,8 +8,8 @@ use bytes::Bytes;
 /// A Raft group.
 pub type GroupId = u32;
 
-/// Stands for groups of which nothing is left, not even that they were there: it is damaged once any
-/// damage was found, in every life from then on. Nothing else is written to it.
+/// Sentinel id for groups whose records were all lost to corruption. It is marked as damaged once any damage is found,
+/// and stays so across restarts. Nothing else is written to it.
 pub const LOST: GroupId = GroupId::MAX - 1;
 
 /// Longest entry, vote or mark, in bytes: room for the longest record of a shard.
@@ -18,30 +18,29 @@ pub const ENTRY_BYTES_MAX: usize = 4 << 20;
 /// A write to the log of one group.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Write {
-    /// Adds entries behind the last one. Into an empty log of which nothing was purged they may go
-    /// anywhere.
+    /// Appends entries. In an empty log that was never purged they may start at any index.
     Append {
         /// Index of the first.
         first: u64,
-        /// What they hold, each at most [`ENTRY_BYTES_MAX`].
+        /// Each at most [`ENTRY_BYTES_MAX`].
         entries: Vec<Bytes>,
     },
     /// Replaces the vote.
     Vote(Bytes),
-    /// Replaces what the owner of the group wants to know of it before all else.
+    /// Replaces the label, which identifies the owner of the group's log.
     Label(Bytes),
-    /// Replaces what is said to be committed. It never outlives the entries before it.
+    /// Replaces the committed marker. It never survives a crash without the entries before it.
     Committed(Bytes),
-    /// Removes the entries behind an index; all without one.
+    /// Removes the entries after an index, or all of them.
     Truncate {
         /// The last one that stays.
         after: Option<u64>,
     },
-    /// Removes the entries up to an index. The next one goes behind it, if there is none left.
+    /// Removes the entries up to an index. If none is left, the next append starts after it.
     Purge {
-        /// The last one that goes.
+        /// Inclusive.
         upto: u64,
-        /// Whatever belongs to it.
+        /// Opaque data about that entry.
         mark: Bytes,
     },
     /// Marks the group as having lost data: it counts as damaged from now on.
@@ -53,12 +52,12 @@ pub enum Write {
 /// Called once: when a submission is durable, or when the log has failed.
 pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// How a log is kept.
+/// Settings of a log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Options {
     /// Size above which a segment is closed, in bytes.
     pub segment_bytes: u64,
-    /// Bytes of entries that stay in memory, of all groups together, more or less.
+    /// Approximate limit on the bytes of entries cached in memory, for all groups together.
     pub tail_bytes: usize,
     /// Random for each start. An attacker who knew it could write an entry that passes for a part of the log
     /// after a crash.
@@ -73,13 +72,13 @@ impl Options {
     }
 }
 
-/// What opening has found.
+/// The result of recovery.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Recovered {
     /// Groups that have lost data, or may have. They cannot be read or written until a
     /// [`Write::Reset`].
     pub damaged: BTreeMap<GroupId, Damage>,
-    /// Every place that is broken, of whichever group.
+    /// All damage found, in any group.
     pub damage: Vec<Damage>,
     /// Bytes at the end that were cut: they were never acknowledged as durable.
     pub cut_bytes: u64,
@@ -92,25 +91,23 @@ pub struct Recovered {
 }
 
 impl Recovered {
-    /// Whether this log has ever been found to be damaged. A group that should be here and is not may
-    /// have lost all then.
+    /// Whether this log has ever been damaged. If so, a missing group may have lost all its records.
     pub fn may_lack_groups(&self) -> bool {
         self.damaged.contains_key(&LOST)
     }
 }
 
-/// A place that is broken.
+/// Location and description of corrupt data.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Damage {
     /// The segment.
     pub file: String,
-    /// Where in it, in bytes.
+    /// Byte offset in the segment.
     pub offset: u64,
-    /// What is wrong.
     pub what: String,
 }
 
-/// Why a log is not opened.
+/// Why a log cannot be opened.
 #[derive(Debug)]
 pub enum LogError {
     /// An error of the operating system.

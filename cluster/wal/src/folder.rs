@@ -1,48 +1,32 @@
-//! The port to the files of a node.
+//! File system port of the log.
 
 use std::io;
 
 /// A folder of plain files.
 pub trait Folder: Send + Sync {
     /// The names of its files, sorted.
-    ///
-    /// # Errors
-    ///
-    /// The operating system's error.
     fn names(&self) -> io::Result<Vec<String>>;
 
     /// Opens a file for reading and writing. One that is not there begins empty.
-    ///
-    /// # Errors
-    ///
-    /// The operating system's error.
     fn open(&self, name: &str) -> io::Result<Box<dyn File>>;
 
     /// Removes a file.
-    ///
-    /// # Errors
-    ///
-    /// The operating system's error.
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// Makes durable which files there are.
+    /// Makes the creation and removal of files durable.
     ///
     /// # Errors
     ///
     /// The operating system's error. The state of the folder is unknown then.
     fn sync(&self) -> io::Result<()>;
 
-    /// Gives back the space that is kept for a full disk. Returns whether there was any.
+    /// Frees the space that is reserved for a full disk. Returns whether there was any.
     fn release_reserve(&self) -> bool;
 }
 
 /// An open file.
 pub trait File: Send + Sync {
     /// Its length, in bytes.
-    ///
-    /// # Errors
-    ///
-    /// The operating system's error.
     fn length(&self) -> io::Result<u64>;
 
     /// Writes all of `bytes` at an offset. Not durable before [`File::sync`].
@@ -53,17 +37,9 @@ pub trait File: Send + Sync {
     fn write_at(&self, at: u64, bytes: &[u8]) -> io::Result<()>;
 
     /// Reads as much of `buffer` as there is behind an offset, and yields how much.
-    ///
-    /// # Errors
-    ///
-    /// The operating system's error.
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<usize>;
 
-    /// Cuts it.
-    ///
-    /// # Errors
-    ///
-    /// The operating system's error.
+    /// Sets its length.
     fn truncate(&self, length: u64) -> io::Result<()>;
 
     /// Makes content and length durable.

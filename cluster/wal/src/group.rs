@@ -13,7 +13,7 @@ use crate::segments::{SegmentId, Segments};
 use crate::shared::Shared;
 use crate::{ENTRY_BYTES_MAX, GroupId, Write};
 
-/// Where a record is: 16 bytes. In segment 0 it is in none yet.
+/// Location of a record in a segment, in 16 bytes. Segment 0 means that it is not written yet.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Place {
     pub(crate) segment: SegmentId,
@@ -21,7 +21,7 @@ pub(crate) struct Place {
     pub(crate) length: u32,
 }
 
-/// All of a group but its entries.
+/// Metadata of a group's log: everything except its entries.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Small {
     pub(crate) label: Option<Bytes>,
@@ -39,16 +39,16 @@ pub(crate) struct Small {
 pub(crate) struct State {
     pub(crate) small: Small,
     pub(crate) places: VecDeque<Place>,
-    /// The last entries, whole; those that are in no segment yet among them.
+    /// Cache of the last entries, including all that are not written yet.
     tail: VecDeque<Bytes>,
     tail_bytes: usize,
     /// The end of the log at the last call of [`GroupLog::age`].
     aged_end: u64,
-    /// Counts truncations: what is written late must not be taken for what stands there now.
+    /// Counts truncations, so that a late write is not mistaken for the entry that has replaced it.
     pub(crate) cuts: u64,
     /// Entries that were submitted and are not durable yet.
     pub(crate) unsynced_count: u64,
-    /// What is wrong with it; nothing can be read then.
+    /// Describes its damage, which makes all reads fail.
     pub(crate) damage: Option<String>,
 }
 
@@ -73,7 +73,7 @@ fn invalid(what: &str) -> io::Error {
 }
 
 impl Small {
-    /// Behind the last entry.
+    /// The index after the last entry.
     pub(crate) fn end(&self) -> u64 {
         self.first + self.count
     }
@@ -102,7 +102,6 @@ impl Small {
         }
     }
 
-    /// Does what a write says.
     pub(crate) fn apply(&mut self, write: &Write) {
         match write {
             Write::Append { first, entries } => {
@@ -171,7 +170,7 @@ impl State {
         (self.places.len() as u64) < self.small.count
     }
 
-    /// Does what a write says. Returns the places of entries that are gone.
+    /// Applies a write. Returns the locations of the removed entries.
     pub(crate) fn apply(&mut self, write: &Write) -> Vec<Place> {
         let (first, end) = (self.small.first, self.small.end());
         self.small.apply(write);
@@ -224,7 +223,7 @@ impl State {
         self.small.end() - self.tail.len() as u64
     }
 
-    /// Lets go of entries that a segment has. Returns how many bytes.
+    /// Evicts cached entries that are written to a segment. Returns the bytes freed.
     pub(crate) fn forget(&mut self, excess: usize) -> usize {
         let mut freed = 0;
         while freed < excess && !self.tail.is_empty() {
@@ -239,7 +238,7 @@ impl State {
 }
 
 impl GroupLog {
-    /// What is small of the group, if it is sound.
+    /// The metadata of the group. Fails if it is damaged.
     pub(crate) fn small(&self) -> io::Result<Small> {
         self.state.with(|state| match &state.damage {
             Some(damage) => Err(io::Error::new(io::ErrorKind::InvalidData, damage.clone())),
@@ -247,8 +246,8 @@ impl GroupLog {
         })
     }
 
-    /// Lets readers see a write. Returns the number of truncations before it, and the places of entries that
-    /// are needed no more once it is durable.
+    /// Makes a write visible to readers. Returns the number of truncations before it, and the locations of the entries
+    /// that are obsolete once it is durable.
     pub(crate) fn apply(&self, write: &Write) -> (u64, Vec<Place>) {
         self.state.with(|state| {
             let before = state.tail_bytes;
@@ -264,7 +263,7 @@ impl GroupLog {
         })
     }
 
-    /// An entry has been written to a segment.
+    /// Records the location of a written entry.
     pub(crate) fn written(&self, index: u64, cuts: u64, place: Place) {
         let is_kept = self.state.with(|state| {
             let at = index.checked_sub(state.small.first).filter(|it| *it < state.small.count);
@@ -278,7 +277,7 @@ impl GroupLog {
         }
     }
 
-    /// Keeps the tails of all groups below what they should have.
+    /// Evicts cached entries while the tails of all groups exceed their limit.
     pub(crate) fn trim(&self) {
         let used = self.tails.used.load(Ordering::Relaxed);
         let max = if probe::buggify!(TailForgotten) { 0 } else { self.tails.max };
@@ -310,7 +309,7 @@ impl GroupLog {
         self.state.with(|state| state.small.vote.clone())
     }
 
-    /// What was last said to be committed.
+    /// The last committed marker.
     pub fn committed(&self) -> Option<Bytes> {
         self.state.with(|state| state.small.committed.clone())
     }
@@ -335,7 +334,7 @@ impl GroupLog {
         self.state.with(|state| state.unsynced_count.min(state.small.count))
     }
 
-    /// What is wrong with the group, if something is.
+    /// Describes the damage to the group, if there is any.
     pub fn damage(&self) -> Option<String> {
         self.state.with(|state| state.damage.clone())
     }
@@ -363,7 +362,7 @@ impl GroupLog {
         Ok(read)
     }
 
-    /// An entry, or where it is.
+    /// A cached entry, or else its location.
     fn find(&self, index: u64) -> io::Result<Option<Result<Bytes, Place>>> {
         self.state.with(|state| {
             if let Some(damage) = &state.damage {

@@ -20,7 +20,7 @@ use crate::{
 /// Small segments, and hardly anything in memory.
 const SMALL: Options = Options { segment_bytes: 300, tail_bytes: 50, salt: 0 };
 
-/// What is seen of a group.
+/// The observable state of a group.
 #[derive(Debug, Eq, PartialEq)]
 struct Seen {
     label: Option<Bytes>,
@@ -67,8 +67,7 @@ fn see_all(log: &Appender) -> BTreeMap<GroupId, Seen> {
     groups().filter_map(|it| Some((it, see(&log.group(it)).ok()?))).collect()
 }
 
-/// Opens what is there, writes, and opens it again: what was found is found again, and what was
-/// written too.
+/// Opens the log, writes, and reopens it: the recovered state and the new writes must both survive.
 fn check(segments: &[&[u8]]) -> Result<(), LogError> {
     let folder = folder(segments)?;
     let Ok((log, mut writer, recovered)) = open_small(&folder) else { return Ok(()) };

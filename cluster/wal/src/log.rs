@@ -12,10 +12,10 @@ use crate::record::{self, BATCH_HEADER_BYTES, Kind, Record, SEGMENT_HEADER_BYTES
 use crate::segments::{self, SegmentId, Segments};
 use crate::{GroupId, Options, Write};
 
-/// What a checkpoint says of a group that is damaged: it stays so until it is reset.
+/// Checkpoint payload of a damaged group, which stays damaged until it is reset.
 pub(crate) const DAMAGED: Bytes = Bytes::from_static(b"damaged");
 
-/// A longer batch is not kept for the next one, in bytes.
+/// Largest batch buffer that is reused, in bytes.
 const SPARE_BYTES_MAX: usize = 1 << 20;
 
 /// Zeros written ahead at once for future batches, in bytes.
@@ -24,7 +24,7 @@ const CLEARED_BYTES: usize = 1 << 20;
 /// Fresh memory would have to be cleared each time.
 static ZEROS: [u8; CLEARED_BYTES] = [0; CLEARED_BYTES];
 
-/// Behind a longer batch no zeros are written: they would have as much of the disk's time as what counts.
+/// No zeros are written ahead after a longer batch: they would take as much disk time as the data.
 const SHORT_BATCH_BYTES: usize = 64 << 10;
 
 /// Batches for which that lasts: the pieces of a large value alternate with short batches.
@@ -55,9 +55,9 @@ pub(crate) struct Files {
     pub(crate) options: Options,
     pub(crate) current: SegmentId,
     pub(crate) file: Arc<dyn File>,
-    /// Where the next batch goes.
+    /// Offset of the next batch.
     pub(crate) at: u64,
-    /// Up to here it goes over zeros.
+    /// End of the zeros that were written ahead.
     pub(crate) cleared: u64,
     /// Batches until zeros are written again.
     pub(crate) clears_in: u32,
@@ -65,14 +65,14 @@ pub(crate) struct Files {
     pub(crate) salt: u32,
     /// Number of the last batch.
     pub(crate) batch: u64,
-    /// The last batch, if it was not too long: a new one would grow through fresh memory, which the system has
-    /// to clear first.
+    /// Buffer of the last batch, for reuse: a new one would grow through fresh pages, which the system has to clear
+    /// first.
     pub(crate) spare: Vec<u8>,
     /// What has been written of each group.
     pub(crate) groups: BTreeMap<GroupId, Written>,
     /// Entries that are needed no more once what has been written is durable.
     pub(crate) gone: Vec<Place>,
-    /// Whether the last batch says nothing but that all before is durable.
+    /// Whether the last batch is only a marker that all earlier ones are durable.
     pub(crate) is_marked: bool,
 }
 
@@ -157,7 +157,7 @@ impl Files {
         Ok((at, places))
     }
 
-    /// Writes where the next batch goes. A full disk gets its reserve back, once.
+    /// Writes at the offset of the next batch. On a full disk it releases the reserve and retries, once.
     fn put_bytes(&mut self, bytes: &[u8]) -> io::Result<()> {
         let Err(error) = self.file.write_at(self.at, bytes) else { return self.clear(bytes.len()) };
         if !is_full(&error) {
@@ -171,8 +171,8 @@ impl Files {
         self.file.write_at(self.at, bytes)
     }
 
-    /// Writes zeros for the batches to come, once one of `length` bytes has used up those before: an fsync
-    /// takes longer when the file has grown, for the file system writes that down as well.
+    /// Writes zeros ahead for future batches, once one of `length` bytes has used up the previous zeros. An fsync takes
+    /// longer when the file has grown, because it also writes metadata.
     fn clear(&mut self, length: usize) -> io::Result<()> {
         let end = self.at + length as u64;
         let upto = (end + ZEROS.len() as u64).min(self.options.segment_bytes);
@@ -193,7 +193,8 @@ impl Files {
         }
     }
 
-    /// Begins a segment, with all that is small of every group: nothing but entries binds those before.
+    /// Starts a segment with a checkpoint of every group's metadata, so that older segments are needed only for their
+    /// entries.
     pub(crate) fn roll(&mut self) -> io::Result<()> {
         self.close()?;
         self.open(self.current + 1)?;
@@ -208,7 +209,7 @@ impl Files {
         self.file.sync()
     }
 
-    /// Ends a segment with its last batch: what is missing there later was lost.
+    /// Ends a segment at its last batch, so that recovery can treat anything missing from it as data loss.
     fn close(&mut self) -> io::Result<()> {
         if self.is_marked {
             // The mark stays where it is.
@@ -228,7 +229,7 @@ impl Files {
         (self.file, self.at, self.cleared) = (Arc::clone(&file), 0, 0);
         self.salt = self.options.salt;
         self.put_bytes(&record::segment_header(id, self.salt))?;
-        // Sound before anything follows it: a broken header is damage then, not a crash.
+        // Synced before anything follows it, so that a broken header before data means damage, not a crash.
         file.sync()?;
         self.segments.folder.sync()?;
         self.segments.add(id, file, SEGMENT_HEADER_BYTES as u64);
@@ -236,16 +237,15 @@ impl Files {
         Ok(())
     }
 
-    /// Makes all batches durable. Not before may go what they made unnecessary.
+    /// Makes all batches durable. Only then may the entries that they made obsolete be freed.
     pub(crate) fn sync(&mut self) -> io::Result<()> {
         self.file.sync()?;
         self.segments.free(std::mem::take(&mut self.gone));
         self.segments.remove_old(self.current)
     }
 
-    /// Says that all before is durable, with an empty batch that is not waited for; the next batch takes
-    /// its place. Without it a flipped bit in the last batch could be taken for one that the disk did
-    /// not finish.
+    /// Writes an empty batch, without an fsync, to mark all earlier ones as durable; the next batch overwrites it.
+    /// Without it a flipped bit in the last batch could be mistaken for a torn write.
     pub(crate) fn mark(&mut self) -> io::Result<()> {
         if !self.is_marked {
             let number = self.batch.wrapping_add(1);

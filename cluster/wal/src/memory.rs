@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::folder::{File, Folder};
 use crate::shared::Shared;
 
-/// What a disk writes as one.
+/// The unit that a disk writes atomically.
 pub const SECTOR_BYTES: usize = 512;
 
 /// Chooses a number below its argument, which is at least 1.
@@ -27,7 +27,7 @@ struct Disk {
     reserve: bool,
     failing_syncs: u32,
     is_halted: bool,
-    /// How much is done before it halts.
+    /// Operations left before it halts.
     left: Option<u64>,
     trace: Option<Vec<Step>>,
 }
@@ -52,7 +52,7 @@ struct Content {
 struct Pending {
     at: usize,
     bytes: Vec<u8>,
-    /// What it was written over.
+    /// The bytes that it overwrote.
     before: Vec<u8>,
     /// How long the file was.
     length: usize,
@@ -76,7 +76,7 @@ pub enum Step {
 }
 
 impl MemoryFolder {
-    /// Keeps what is done from now on.
+    /// Records all operations from now on.
     pub fn record(&self) {
         self.0.with(|disk| disk.trace = Some(Vec::new()));
     }
@@ -86,7 +86,7 @@ impl MemoryFolder {
         self.0.with(|disk| disk.trace.clone().unwrap_or_default())
     }
 
-    /// This folder, after these things were done to it.
+    /// Replays recorded operations on this folder.
     ///
     /// # Panics
     ///
@@ -108,8 +108,8 @@ impl MemoryFolder {
         self
     }
 
-    /// Halts the folder, and yields what is there after the power is back: each write that no fsync
-    /// has covered may be there, or not, or as far as the disk came.
+    /// Simulates a power cut: halts the folder, and returns what survives. Each unsynced write may be complete, lost or
+    /// torn.
     #[must_use]
     pub fn crash(&self, choose: Choose<'_>) -> Self {
         let (mut files, removed) = self.0.with(|disk| {
@@ -128,7 +128,7 @@ impl MemoryFolder {
         Self(Arc::new(Shared::new(Disk { files, ..Disk::default() })))
     }
 
-    /// Halts the folder, and yields what the next process finds while the power stays on.
+    /// Simulates a process crash: halts the folder, and returns what the next process finds.
     #[must_use]
     pub fn restart(&self) -> Self {
         let (files, removed) = self.0.with(|disk| {
@@ -143,7 +143,7 @@ impl MemoryFolder {
         self.0.with(|disk| disk.files.values().any(|it| !it.stale.is_empty()))
     }
 
-    /// A folder of its own with the same files, all of it durable.
+    /// An independent, fully durable copy.
     #[must_use]
     pub fn copy(&self) -> Self {
         let mut files = self.0.with(|disk| disk.files.clone());
@@ -199,7 +199,7 @@ impl MemoryFolder {
         })
     }
 
-    /// A write that went astray: a sector, or less of it, stands in another place of its file too.
+    /// Simulates a misdirected write: copies at most a sector to another offset of its file.
     pub fn misdirect(&self, name: &str, from: u64, to: u64) {
         self.0.with(|disk| {
             let Some(content) = disk.files.get_mut(name) else { return };
@@ -320,7 +320,7 @@ impl Content {
         if let Some(uncut) = self.uncut.take()
             && choose(2) == 0
         {
-            // The disk did not come to the cut, nor to what was written after it.
+            // Neither the truncation nor any later write reached the disk.
             *self = Self { is_listed: true, ..*uncut };
         }
         for (place, byte) in std::mem::take(&mut self.stale) {

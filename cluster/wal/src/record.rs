@@ -44,7 +44,7 @@ pub(crate) const BATCH_MAGIC: u32 = 0x6274_6368;
 /// Version of the format. In the first one no segment had a salt: it is 0 there.
 pub const FORMAT: u32 = 2;
 
-/// Most groups that are believed to be in one batch.
+/// Most groups in one batch that the decoder accepts.
 const TABLE_ROWS_MAX: usize = 65_536;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -57,9 +57,9 @@ pub(crate) enum Kind {
     Truncate = 4,
     /// Entries up to the index are gone.
     Purge = 5,
-    /// The group is as if it had never been.
+    /// Discards all state of the group.
     Reset = 6,
-    /// All of a group's small state; see [`crate::group::Small`].
+    /// A group's metadata; see [`crate::group::Small`].
     Checkpoint = 7,
     Label = 8,
 }
@@ -73,7 +73,7 @@ pub(crate) struct Record {
     pub(crate) payload: Bytes,
 }
 
-/// What a segment's beginning says.
+/// Result of parsing a segment header.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Beginning {
     Ours(SegmentId),
@@ -194,8 +194,8 @@ pub(crate) fn read_batch(bytes: &[u8], salt: u32) -> Option<Batch> {
     })
 }
 
-/// Whether a batch comes behind a place of a segment. What is broken at a place that none comes behind, in the
-/// last segment, looks like what the disk did not finish.
+/// Whether a valid batch follows an offset in a segment. In the last segment, corruption that none follows looks like a
+/// torn write.
 pub fn is_followed(segment: &[u8], at: usize) -> bool {
     segment.get(at..).is_some_and(|rest| find_batch(rest, salt(segment)).is_some())
 }

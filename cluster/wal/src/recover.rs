@@ -15,14 +15,14 @@ use crate::segments::{self, SegmentId, Segments};
 use crate::shared::Shared;
 use crate::{Damage, GroupId, LOST, LogError, Options, Recovered, Write};
 
-/// What was read so far.
+/// State of a recovery in progress.
 pub(crate) struct Recovery {
     groups: BTreeMap<GroupId, Reading>,
     /// Number of the last batch.
     batch: Option<u64>,
     recovered: Recovered,
     is_first_segment: bool,
-    /// The last segment, if it had hardly begun: there is no batch in it, and so nothing of the groups.
+    /// The last segment, if it has no batch yet, and so no checkpoint of any group.
     unbegun: Option<SegmentId>,
 }
 
@@ -33,19 +33,19 @@ struct Reading {
     is_known: bool,
     /// Where its last record was.
     segment: SegmentId,
-    /// Something was broken, and no record has shown yet that nothing of this group was lost.
+    /// Damage that may affect this group: no later record has shown yet that it lost nothing.
     suspect: Option<Damage>,
     damage: Option<Damage>,
     /// Whether its last checkpoint says that it is damaged.
     is_noted: bool,
 }
 
-/// Where the log goes on.
+/// The position at which appending resumes.
 struct End {
     segment: SegmentId,
     file: Arc<dyn File>,
     at: u64,
-    /// Length of the segment: behind the end are zeros, or something that the disk did not finish.
+    /// Length of the segment. Zeros or a torn write follow the end of the log.
     length: u64,
     has_rest: bool,
     salt: u32,
@@ -69,8 +69,8 @@ impl End {
         self.file.sync()
     }
 
-    /// Cuts what is behind it. It is gone for good then: no crash brings it back behind what is written
-    /// next, or at the end of a segment that others follow.
+    /// Durably truncates the segment at the end of the log, so that no crash brings the torn tail back after later
+    /// writes, or at the end of a segment that others follow.
     fn cut(&self) -> io::Result<()> {
         if !self.has_rest {
             return Ok(());
@@ -80,7 +80,7 @@ impl End {
     }
 }
 
-/// A log that is open: its files, its groups, what they keep in memory, and how it was found.
+/// An open log: its files, its groups, their caches, and the result of recovery.
 pub(crate) type Opened = (Files, BTreeMap<GroupId, GroupLog>, Arc<Tails>, Recovered);
 
 /// Opens the log of a folder.
@@ -94,10 +94,6 @@ pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<Opened
 }
 
 /// Reads the log of a folder without changing it. A damaged group has the entries before its damage.
-///
-/// # Errors
-///
-/// [`LogError`]
 pub fn salvage(
     folder: Arc<dyn Folder>,
 ) -> Result<(BTreeMap<GroupId, GroupLog>, Recovered), LogError> {
@@ -141,7 +137,7 @@ fn read(segments: &Segments) -> Result<(Recovery, Option<End>), LogError> {
 }
 
 impl Recovery {
-    /// Reads a segment. Returns where it ends; none if it had hardly begun.
+    /// Reads a segment. Returns where it ends; none if it is the last one and has no batch yet.
     fn segment(
         &mut self,
         segments: &Segments,
@@ -202,12 +198,12 @@ impl Recovery {
                 }
             };
             let (records, is_whole) = read_records(bytes, at, &batch);
-            // The sum over its header holds, so it is as long as it says. What looks like a batch within
-            // it is something that users have written.
+            // The header's checksum is valid, so its length is trusted. Anything inside that looks like a batch is user
+            // data.
             let end = (at + batch.records.end).min(bytes.len());
             let is_followed = || record::find_batch(&bytes[end..], salt).is_some();
             if !is_whole && is_last && (!is_followed() || probe::mutant!(DamageCut)) {
-                // The disk did not finish it: it was never acknowledged as durable.
+                // A torn write: it was never acknowledged as durable.
                 return start..at;
             }
             self.take(&batch, records, id, at, is_whole);
@@ -253,7 +249,7 @@ impl Recovery {
         let begins = !reading.is_known
             && (record.number == 1 || is_oldest && record.kind == Kind::Checkpoint);
         let is_next = reading.is_known && record.number == reading.number.wrapping_add(1);
-        // Those before a segment may go one day: so it says itself what was before.
+        // Earlier segments may be removed, so each segment has to record the preceding state itself.
         let is_said = reading.segment == place.segment || record.kind == Kind::Checkpoint;
         if !(begins || is_next && is_said) {
             let found =
@@ -323,8 +319,8 @@ impl Recovery {
         Ok((files, groups, tails, self.recovered))
     }
 
-    /// Where the log ended. Damage that no checkpoint records yet is noted in a new segment, before anything
-    /// is cut or removed: that may be all that shows that something before it was durable.
+    /// Resumes at the end of the log. Damage that no checkpoint records yet is first noted in a new segment: the bytes
+    /// that are then cut or removed may be the only evidence that earlier data was durable.
     fn go_on(&self, files: &mut Files, end: Option<End>, is_noted: bool) -> io::Result<()> {
         if let Some(end) = &end {
             (files.current, files.file) = (end.segment, Arc::clone(&end.file));
@@ -397,7 +393,7 @@ impl Reading {
         }
     }
 
-    /// Nothing more comes: what was not cleared up is damage.
+    /// Ends the recovery of a group: unresolved suspicion becomes damage.
     fn conclude(&mut self) {
         if let Some(suspect) = self.suspect.take() {
             self.damaged(&suspect);
@@ -408,7 +404,7 @@ impl Reading {
     }
 }
 
-/// How much stands before the zeros that end it.
+/// The length without trailing zeros.
 fn written(bytes: &[u8]) -> usize {
     bytes.iter().rposition(|it| *it != 0).map_or(0, |it| it + 1)
 }
@@ -432,7 +428,7 @@ fn read_records(bytes: &Bytes, at: usize, batch: &Batch) -> (Vec<(Record, usize)
     (records, at + batch.records.end <= bytes.len())
 }
 
-/// Stands in until the first segment is there.
+/// Placeholder until the first segment exists.
 struct NoFile;
 
 impl File for NoFile {

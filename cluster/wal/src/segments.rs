@@ -1,4 +1,4 @@
-//! The files of the log.
+//! Segment files of the log, and removal of obsolete ones.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -8,10 +8,10 @@ use crate::folder::{File, Folder};
 use crate::group::Place;
 use crate::shared::Shared;
 
-/// Names a segment: they count from 1, and are never used again.
+/// Number of a segment. Numbers start at 1 and are never reused.
 pub(crate) type SegmentId = u32;
 
-/// The segments there are, and how many entries of each are still needed.
+/// The segment files, each with a count of its live entries.
 pub(crate) struct Segments {
     pub(crate) folder: Arc<dyn Folder>,
     all: Shared<BTreeMap<SegmentId, Segment>>,
@@ -45,7 +45,7 @@ impl Segments {
         self.all.with(|all| all.get_mut(&id).expect("it is written to").bytes = bytes);
     }
 
-    /// One more entry of a segment is needed.
+    /// Counts one more live entry in a segment.
     pub(crate) fn hold(&self, id: SegmentId) {
         self.all.with(|all| {
             if let Some(segment) = all.get_mut(&id) {
@@ -54,7 +54,7 @@ impl Segments {
         });
     }
 
-    /// Entries are needed no more.
+    /// Releases obsolete entries.
     pub(crate) fn free(&self, places: Vec<Place>) {
         if places.is_empty() {
             return;

@@ -1,4 +1,4 @@
-//! State that readers and the writer share for a moment.
+//! Lock for the state that readers and the writer share.
 #![expect(
     clippy::disallowed_types,
     reason = "the one place: what is shared is locked for a moment"

@@ -1,4 +1,4 @@
-//! The writer on a thread of its own.
+//! Writer thread of the log.
 
 use std::io;
 use std::thread::{Builder, JoinHandle};

@@ -16,14 +16,14 @@ use crate::filter::{Filter, KeyHash};
 /// What a change costs besides its key and value, in bytes.
 const CHANGE_BYTES: usize = 64;
 
-/// Some changes of a group, the last one of each row. They are sorted as they come: to sort a full buffer at once
-/// would hold its group up for 20 ms.
+/// A memtable: the last change of each of some rows of a group. Changes are sorted on insert: sorting a full buffer at
+/// once would stall its group for 20 ms.
 #[derive(Debug, Default)]
 pub(crate) struct Buffer {
     state: Rows,
     streams: Rows,
     bytes: usize,
-    /// Of the keys, until it is sealed: they are hashed while they are in the processor's cache.
+    /// Key hashes for the filter, until it is sealed. Keys are hashed while they are in the processor's cache.
     hashes: Vec<KeyHash>,
     /// None until it is sealed.
     filter: Option<Filter>,
@@ -52,7 +52,7 @@ impl From<Bytes> for RowKey {
 }
 
 impl RowKey {
-    /// To look for.
+    /// A key for look-ups.
     fn of(key: &[u8]) -> Self {
         Bytes::copy_from_slice(key).into()
     }
@@ -71,7 +71,7 @@ impl Buffer {
         }
     }
 
-    /// Ends the gathering, and adds the filter.
+    /// Makes the buffer immutable, and builds its filter.
     pub(crate) fn seal(mut self) -> Arc<Self> {
         self.filter = Some(Filter::of(&take(&mut self.hashes)));
         Arc::new(self)
@@ -82,7 +82,7 @@ impl Buffer {
         self.bytes
     }
 
-    /// False if it has no change of a row for certain.
+    /// False if the buffer certainly has no change of the row.
     pub(crate) fn may_have(&self, key: KeyHash) -> bool {
         self.filter.as_ref().is_none_or(|it| it.may_have(key))
     }

@@ -43,7 +43,7 @@ pub(crate) fn unopened_io(error: &io::Error) -> EngineError {
     }
 }
 
-/// Runs what may panic because fjall takes for granted what a damaged file does not keep to.
+/// Runs a call of fjall, and catches the panics that a damaged file can cause.
 pub(crate) fn guarded<T>(run: impl FnOnce() -> fjall::Result<T>) -> fjall::Result<T> {
     catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);
@@ -64,7 +64,7 @@ fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }
 
-/// Whether the file may well be sound: too many are open, memory is short, it is not ours.
+/// Whether an error is transient and says nothing about the file: too many open files, no memory, no permission.
 fn is_passing(error: &io::Error) -> bool {
     use rustix::io::Errno;
     let known = [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::ACCESS, Errno::PERM, Errno::ROFS];

@@ -9,7 +9,7 @@ const WORD_KEYS: usize = 4;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeyHash(u64);
 
-/// A set of keys that may claim a few more. The bits of a key are in one word, so a query is one access to memory.
+/// A blocked Bloom filter. The bits of a key are in one word, so a query is one access to memory.
 #[derive(Debug)]
 pub(crate) struct Filter(Vec<u64>);
 

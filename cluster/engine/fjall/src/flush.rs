@@ -76,7 +76,7 @@ impl Shared {
         written.inspect_err(|error| self.remember(error))
     }
 
-    /// Makes visible what tables have, together with what it means for the groups.
+    /// Publishes a new view of the tables, atomically with a change of the groups.
     pub(crate) fn show<T>(&self, change: impl FnOnce(&mut BTreeMap<GroupId, Live>) -> T) -> T {
         let view = Arc::new(self.store.db.snapshot());
         let mut visible = self.visible_mut();
@@ -87,7 +87,7 @@ impl Shared {
         changed
     }
 
-    /// All that tables do not know, in the order in which they have it.
+    /// All unflushed data, in the order of the tables' keys.
     fn unwritten(&self) -> Vec<Unwritten> {
         let mut visible = self.visible_mut();
         let groups = visible.groups.iter_mut().filter_map(|(group, live)| match live {
@@ -102,8 +102,8 @@ impl Shared {
     }
 }
 
-/// Lets go of what was written; the flush frees it when no reader waits. Returns up to which index each sound group is
-/// durable.
+/// Releases the flushed buffers; the flush frees them when no reader waits. Returns the durable index of each intact
+/// group.
 fn let_go(groups: &mut BTreeMap<GroupId, Live>, written: &[Unwritten]) -> BTreeMap<GroupId, u64> {
     for Unwritten { mark, buffers } in written {
         if let Some(Live::Sound(sound)) = groups.get_mut(&mark.group) {

@@ -19,10 +19,10 @@ pub(crate) struct Marks {
     pub(crate) streams: BTreeMap<u32, Option<Bytes>>,
 }
 
-/// A group as it was found.
+/// The state of a group after recovery.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Found {
-    /// Its oldest mark, and up to which index it is durable: that.
+    /// Its oldest mark, up to which it is durable.
     Sound(Mark),
     /// Why its rows cannot be trusted.
     Damaged(String),

@@ -18,7 +18,7 @@ use crate::shared::Shared;
 use crate::store::{key_of, mark_of_group, mark_of_rows};
 use crate::visible::Live;
 
-/// A generation in the making.
+/// A new generation that is being installed.
 pub(crate) struct FjallInstall {
     shared: Arc<Shared>,
     group: GroupId,

@@ -24,13 +24,13 @@ const ROW_BYTES: usize = 512;
 /// How long a rest is: with them a flush takes about six times as long.
 const REST: Duration = Duration::from_millis(2);
 
-/// Keeps all rows of a merge, and rests between them: lsm-tree merges by itself, and asks only this.
+/// A compaction filter that keeps all rows and pauses between them: it is the only hook into lsm-tree's merges.
 struct Resting {
     pace: Arc<Pace>,
     rows: usize,
 }
 
-/// Has the merges of a keyspace rest.
+/// Creates the throttling filter for each merge of a keyspace.
 pub(crate) struct Merges(pub(crate) Arc<Pace>);
 
 impl Factory for Merges {
@@ -50,26 +50,26 @@ impl CompactionFilter for Resting {
     }
 }
 
-/// Whether there is time to rest.
+/// Throttle of background writes, which is turned off when they fall behind.
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
     is_hurried: AtomicBool,
 }
 
 impl Pace {
-    /// Whether there is no time to rest from now on.
+    /// Turns the throttle off or on.
     pub(crate) fn hurry(&self, is_hurried: bool) {
         self.is_hurried.store(is_hurried, Ordering::Relaxed);
     }
 
-    /// Rests, if there is time.
+    /// Pauses, unless the throttle is off.
     pub(crate) fn rest(&self) {
         if !self.is_hurried.load(Ordering::Relaxed) {
             sleep(REST);
         }
     }
 
-    /// Rests after every few rows, if there is time.
+    /// Pauses after every few rows, unless the throttle is off.
     pub(crate) fn rest_between(
         &self,
         rows: impl Iterator<Item = Write>,

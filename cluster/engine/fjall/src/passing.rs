@@ -10,8 +10,8 @@ use fjall::{Keyspace, UserKey};
 
 use crate::fault::guarded;
 
-/// The passing rows of all generations that are in tables, by the key that they have there.
-/// None where they could not be read: then every removal is written.
+/// Stored keys of the short-lived rows that are in tables, of all generations. None if they could not be read: then
+/// every removal is written.
 #[derive(Debug)]
 pub(crate) struct Passing(Option<BTreeSet<UserKey>>);
 
@@ -33,7 +33,7 @@ impl Passing {
         Self(guarded(read).ok())
     }
 
-    /// Whether a change of the state has to be written, which it is then.
+    /// Whether a change has to be written to the tables. If so, it is recorded as written.
     pub(crate) fn takes(&mut self, key: &UserKey, is_there: bool) -> bool {
         let [from, to] = passing();
         let is_passing = key

@@ -15,7 +15,7 @@ use crate::gaps::Interval;
 use crate::merge::Change;
 use crate::options::BUFFER_BYTES_MAX;
 
-/// The newest changes of a group. What it does not name is as the tables say.
+/// The unflushed changes of a group. All other rows are read from the tables.
 #[derive(Debug, Default)]
 pub(crate) struct Recent {
     /// Buffers that take nothing more, the newest first.
@@ -39,7 +39,7 @@ impl Recent {
         self.filling.bytes() + self.full.iter().map(|it| it.bytes()).sum::<usize>()
     }
 
-    /// All there is, the newest first, as it is now.
+    /// Seals the current buffer, and returns all buffers, the newest first.
     pub(crate) fn seal(&mut self) -> &[Arc<Buffer>] {
         if self.filling.bytes() > 0 {
             self.full.insert(0, take(&mut *self.filling).seal());
@@ -47,12 +47,12 @@ impl Recent {
         &self.full
     }
 
-    /// All there is, the newest first, if tables do not know it yet, be it only a mark.
+    /// Seals and returns all buffers, the newest first, if any change or the mark is unflushed.
     pub(crate) fn unwritten(&mut self) -> Option<Vec<Arc<Buffer>>> {
         take(&mut self.is_marked).then(|| self.seal().to_vec())
     }
 
-    /// Lets go of the oldest buffers: tables have what is in them.
+    /// Drops the oldest buffers, which have been flushed.
     pub(crate) fn written(&mut self, count: usize) {
         self.full.truncate(self.full.len().saturating_sub(count));
     }
@@ -87,8 +87,7 @@ impl Recent {
     }
 }
 
-/// What is gathered are parts of whole records. A reader may keep it for long, and is to hold no more than
-/// that.
+/// Copies a slice of a record, so that a reader that keeps it does not pin the whole record.
 pub(crate) fn copied(part: &Bytes) -> Bytes {
     Bytes::copy_from_slice(part)
 }

@@ -29,13 +29,13 @@ pub(crate) struct Shared {
     pub(crate) store: Store,
     pub(crate) folder: PathBuf,
     pub(crate) options: Options,
-    /// What readers see.
+    /// The current read view.
     pub(crate) visible: ReadLock<Visible>,
     pub(crate) space: Lock<Space>,
-    /// Held while tables are written. What is in them that passes.
+    /// Held while tables are written. Guards the set of short-lived rows in them.
     pub(crate) tables: Lock<Passing>,
     pub(crate) next_generation: AtomicU32,
-    /// Why nothing is done any more.
+    /// The fatal error that has stopped the engine.
     pub(crate) failure: OnceLock<String>,
     pub(crate) keeper: Sender<Job>,
     /// Whether a flush has been requested from the keeper.
@@ -61,7 +61,7 @@ pub(crate) struct Space {
 }
 
 impl Shared {
-    /// Whether anything is done at all.
+    /// Fails if the engine has stopped.
     pub(crate) fn check(&self) -> Result<(), EngineError> {
         match self.failure.get() {
             Some(what) => Err(EngineError::Failed { what: what.clone() }),
@@ -69,7 +69,7 @@ impl Shared {
         }
     }
 
-    /// Why nothing is done any more, if so.
+    /// The fatal error that has stopped the engine, if any.
     pub(crate) fn failure(&self) -> Option<String> {
         // A worker of fjall gives up by itself.
         if self.failure.get().is_none()
@@ -134,7 +134,7 @@ impl Shared {
         error
     }
 
-    /// Remembers that nothing is done any more.
+    /// Records a fatal error, which stops the engine.
     pub(crate) fn remember(&self, error: &EngineError) {
         let what = match error {
             EngineError::Failed { what } => what.clone(),
@@ -142,7 +142,7 @@ impl Shared {
                 error.to_string()
             }
         };
-        // The first failure is the one that says why.
+        // The first failure is the cause.
         if self.failure.set(what).is_ok() && *error != EngineError::Full {
             suspect(&self.folder);
         }

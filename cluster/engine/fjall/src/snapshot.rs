@@ -21,7 +21,7 @@ struct FjallSnapshot {
     shared: Arc<Shared>,
     group: GroupId,
     mark: Mark,
-    /// What the tables do not know, the newest first.
+    /// The unflushed buffers, the newest first.
     newer: Vec<Arc<Buffer>>,
     older: Arc<fjall::Snapshot>,
     /// The last key that was yielded.
@@ -83,7 +83,7 @@ impl FjallSnapshot {
     }
 }
 
-/// A group that is not there.
+/// The snapshot of a group that does not exist.
 struct Nothing(Mark);
 
 impl Snapshot for Nothing {

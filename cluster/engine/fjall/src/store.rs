@@ -61,12 +61,12 @@ pub(crate) type Stored = Box<dyn Iterator<Item = fjall::Result<Change>>>;
 /// A row to write to a table, or its removal.
 pub(crate) type Write = (UserKey, Option<UserValue>);
 
-/// A mark where rows are: in front of all that it speaks of.
+/// A group's mark in a keyspace of rows, where it sorts before the rows of its generation.
 pub(crate) fn mark_of_rows(stored: &StoredMark) -> Write {
     (stored.mark.generation.to_be_bytes().into(), Some(stored.encode().into()))
 }
 
-/// A mark where groups are, or that there is no such group.
+/// A group's mark in the keyspace of groups, or its removal.
 pub(crate) fn mark_of_group(group: GroupId, stored: Option<&StoredMark>) -> Write {
     (group.to_be_bytes().into(), stored.map(|it| it.encode().into()))
 }

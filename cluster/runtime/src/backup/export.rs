@@ -55,9 +55,8 @@ impl From<fdb::port::Error> for ExportError {
     }
 }
 
-/// The reading side, for one backup target.
+/// Reads shards for one backup target.
 pub struct Export {
-    /// The node that reads.
     pub node: Node,
     /// Names the target. Each has its own holds on the log.
     pub target: String,
@@ -67,7 +66,7 @@ pub struct Export {
 
 /// A snapshot on some replica. A node has one at a time.
 pub struct RemoteSnapshot {
-    /// The position that it shows.
+    /// The log position of the snapshot.
     pub position: Position,
     replica: NodeId,
     shard: ShardId,
@@ -78,10 +77,6 @@ pub struct RemoteSnapshot {
 
 impl Export {
     /// Takes a snapshot of a shard.
-    ///
-    /// # Errors
-    ///
-    /// [`ExportError::Unavailable`]
     pub async fn snapshot(&self, shard: ShardId) -> Result<RemoteSnapshot, ExportError> {
         let at = |replica, position| RemoteSnapshot {
             position,
@@ -127,10 +122,6 @@ impl Export {
     }
 
     /// The next sealed records of a shard, and the position behind them. It is the same one if no replica has more yet.
-    ///
-    /// # Errors
-    ///
-    /// [`ExportError`]
     pub async fn records(
         &self,
         shard: ShardId,
@@ -143,7 +134,7 @@ impl Export {
         for replica in self.replicas(shard, after.index) {
             match (self.call(replica, &Request::Records { shard, after }).await, &best) {
                 (Ok(read), _) if read.1 != after => return Ok(read),
-                // One that is cut off has nothing more, and must not hide that the others have purged it.
+                // A partitioned replica has no newer records, and must not hide that the others have purged them.
                 (Err(ExportError::Unavailable(_)), Ok(_)) | (_, Err(ExportError::Purged)) => {}
                 (answer, _) => best = answer,
             }
@@ -151,7 +142,7 @@ impl Export {
         best
     }
 
-    /// Has all replicas that answer keep their logs behind these entries.
+    /// Makes all reachable replicas retain their logs after these entries.
     pub async fn hold(&self, read: Vec<(ShardId, u64)>) {
         if let Some(fdb) = self.node.fdb() {
             // If a hold is not renewed and runs out, reading says so.

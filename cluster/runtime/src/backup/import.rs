@@ -42,11 +42,11 @@ struct Request {
 #[data]
 struct Response(Option<(Fence, Time)>);
 
-/// The writing side, for one shard.
+/// Writes imported rows into one shard.
 pub struct Import<'a> {
     node: &'a Node,
     shard: ShardId,
-    /// The records are later than this, and so is all that the shard does afterwards.
+    /// Lower bound for the times of the imported records, and of all later records of the shard.
     after: Time,
     /// The leader, and the fence and time of the last record.
     claim: Option<(NodeId, Fence, Time)>,

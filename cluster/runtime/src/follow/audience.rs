@@ -12,7 +12,7 @@ use tasks::Moment;
 
 use super::message::{Frame, Item, Watch};
 
-/// How long changes are gathered. Items leave at once, and take the changes along.
+/// How long invalidations are batched. Stream items are sent at once, together with the pending invalidations.
 const GATHERED: Duration = Duration::from_millis(50);
 
 /// Size above which a frame is closed, in bytes.
@@ -32,7 +32,7 @@ pub(crate) struct Subscribers {
 
 struct Seat {
     session: u64,
-    /// Number of the last question.
+    /// Number of the last poll.
     asked: u64,
     /// Number of the last frame.
     number: u64,
@@ -42,13 +42,13 @@ struct Seat {
     changed: BTreeSet<Mark>,
     published: Vec<Item>,
     bytes: usize,
-    /// When the open frame is to leave.
+    /// When the open frame is due to be sent.
     due: Option<Moment>,
 }
 
 impl Subscribers {
-    /// A node asks. Returns what the executor has to know; none if the session is not known here, the
-    /// question comes late, or it wants too much.
+    /// Handles a subscriber's poll. Returns the input for the executor; none if the session is unknown, or the poll is
+    /// stale or exceeds the limits.
     pub(crate) fn watch(&mut self, node: NodeId, watch: &Watch, now: Moment) -> Option<Vec<Input>> {
         let mut inputs = self.leave_the_silent(now);
         let known = self.seats.get(&node).filter(|it| it.session == watch.session);
@@ -89,7 +89,7 @@ impl Subscribers {
         Some(Input::Unfollow(stream.clone()))
     }
 
-    /// A node does not follow any more.
+    /// Removes a node's subscriptions.
     fn leave(&mut self, node: NodeId) -> Vec<Input> {
         if self.seats.remove(&node).is_none() {
             return Vec::new();
@@ -111,7 +111,7 @@ impl Subscribers {
         silent.into_iter().flat_map(|node| self.leave(node)).collect()
     }
 
-    /// An item has committed.
+    /// Queues a committed stream item for its subscribers.
     pub(crate) fn published(&mut self, publication: Publication, now: Moment) {
         let Publication { of, offset, item } = publication;
         if is_causes(&of) {
@@ -127,7 +127,7 @@ impl Subscribers {
         }
     }
 
-    /// An entity has changed.
+    /// Queues the invalidation of an entity.
     pub(crate) fn changed(&mut self, mark: Mark, now: Moment) {
         for seat in self.seats.values_mut() {
             seat.changed.insert(mark);
@@ -136,7 +136,7 @@ impl Subscribers {
         }
     }
 
-    /// The frames that are to leave now.
+    /// Takes the frames that are due.
     pub(crate) fn leaving(&mut self, now: Moment) -> Vec<(NodeId, Frame)> {
         let mut frames = Vec::new();
         for (node, seat) in &mut self.seats {
@@ -148,15 +148,14 @@ impl Subscribers {
         frames
     }
 
-    /// Closes what is open for one node, if the session is still its own. Returns the number of the last
-    /// frame.
+    /// Closes a node's open frame, if the session is still current. Returns the number of the last frame.
     pub(crate) fn close(&mut self, node: NodeId, session: u64) -> Option<u64> {
         let seat = self.seats.get_mut(&node).filter(|it| it.session == session)?;
         seat.close();
         Some(seat.number)
     }
 
-    /// When frames are to leave even if nothing happens.
+    /// When the next frame is due.
     pub(crate) fn due(&self) -> Option<Moment> {
         self.seats.values().filter_map(|it| it.due).min()
     }

@@ -11,14 +11,14 @@ use entity::registry::Outcome;
 use entity::{Address, Caller};
 use tokio::sync::oneshot;
 
-/// Default limit on the bytes of questions and answers. Above half of it, those are evicted first that have not been
-/// asked for again.
+/// Default limit on the bytes of queries and answers. Above half of it, entries that were not read again are evicted
+/// first.
 pub(crate) const CACHE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// What an entry takes besides question and answer, in bytes: its boxes, and its nodes in two maps.
+/// Overhead of an entry beyond query and answer, in bytes: its boxes, and its nodes in two maps.
 const ENTRY_BYTES: usize = 512;
 
-/// A question to an entity.
+/// Cache key: a query to an entity.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct Question {
     pub(crate) to: Address,
@@ -28,18 +28,17 @@ pub(crate) struct Question {
 }
 
 impl Question {
-    /// What a request asks.
     pub(crate) fn of(request: &Request) -> Self {
         let Request { to, caller, tag, body, .. } = request.clone();
         Self { to, caller, tag, body }
     }
 }
 
-/// An answer that is on its way.
+/// Identifies the pending fill of an entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Ticket(u64);
 
-/// Answers, until the entity that gave them changes.
+/// Caches the answers to queries until their entity changes.
 #[derive(Default)]
 pub(crate) struct Cache {
     young: Half,
@@ -61,7 +60,7 @@ type Entries = BTreeMap<Box<Question>, Box<Entry>>;
 
 struct Entry {
     ticket: Ticket,
-    /// The session with its shard when it was asked: nothing was missed as long as that goes on.
+    /// The subscription session in which the query was sent. No invalidation is missed while it lasts.
     session: u64,
     state: State,
 }
@@ -82,7 +81,7 @@ pub(crate) enum Found {
 }
 
 impl Cache {
-    /// The answer to a question, if nothing was missed of the shard since.
+    /// Looks up a query. An entry is valid only if no invalidation from its shard was missed.
     pub(crate) fn get(
         &mut self,
         shard: ShardId,
@@ -104,7 +103,7 @@ impl Cache {
         })
     }
 
-    /// A question is asked: its answer may be kept if the entity does not change until it comes.
+    /// Starts to fill an entry. The answer is cached only if the entity does not change before it arrives.
     pub(crate) fn begin(&mut self, shard: ShardId, question: Question, session: u64) -> Ticket {
         self.tickets += 1;
         let ticket = Ticket(self.tickets);
@@ -114,7 +113,7 @@ impl Cache {
         ticket
     }
 
-    /// The answer has come, under a session with its shard; or there is none, or something may be missing.
+    /// Completes a fill. Caches nothing without an answer, or if an invalidation may have been missed.
     pub(crate) fn end(
         &mut self,
         shard: ShardId,
@@ -141,7 +140,7 @@ impl Cache {
         }
     }
 
-    /// Entities have changed.
+    /// Invalidates the entries of changed entities.
     pub(crate) fn forget(&mut self, shard: ShardId, changed: &[Mark]) {
         for mark in changed {
             self.young.forget((shard, *mark));

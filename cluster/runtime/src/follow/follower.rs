@@ -28,7 +28,7 @@ const PERIOD: Duration = Duration::from_millis(300);
 /// Poll interval while no client depends on the shard. A leader forgets a node that is silent for five seconds.
 const REST_PERIOD: Duration = Duration::from_secs(3);
 
-/// Pause before an unanswered question is retried.
+/// Pause before an unanswered poll is retried.
 const RETRY: Duration = Duration::from_millis(50);
 
 /// Most streams that are read at once because something was missed.
@@ -37,7 +37,7 @@ const READS_MAX: usize = 16;
 /// Timeout for such a read; the next round retries it.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Most items that wait for one reader. One that lets more gather is left behind.
+/// Most items queued for one reader. A slower reader is disconnected.
 pub const READER_ITEMS_MAX: usize = 1_024;
 
 /// A node's subscriptions to shards. Clones share state.
@@ -62,7 +62,7 @@ struct Followed {
 pub(crate) enum Kept {
     /// The cached answer.
     Answer(Answer),
-    /// Another caller has asked the same. Nothing comes if the answer may not be kept.
+    /// The same query is in flight for another caller. The channel closes if the answer may not be cached.
     Coming(oneshot::Receiver<Outcome>),
     /// A miss; the answer may be cached when it comes.
     Asked(Asking),
@@ -70,7 +70,7 @@ pub(crate) enum Kept {
     Nothing,
 }
 
-/// A question whose answer may be kept. Callers that ask the same meanwhile wait for it.
+/// A cache miss whose query is in flight. Callers with the same query wait for it.
 pub(crate) struct Asking {
     follower: Follower,
     shard: ShardId,
@@ -80,14 +80,14 @@ pub(crate) struct Asking {
 }
 
 impl Asking {
-    /// The answer has come: it is kept if nothing was missed meanwhile.
+    /// Caches the answer, unless an invalidation was missed meanwhile.
     pub(crate) fn answered(mut self, answer: Answer) {
         self.answer = Some(answer);
     }
 }
 
 impl Drop for Asking {
-    /// Without an answer, because the caller has gone, the waiting ones ask themselves.
+    /// If the caller was cancelled, the waiting callers send the query themselves.
     fn drop(&mut self) {
         let Self { follower, shard, question, ticket, answer } = self;
         let now = follower.0.router.peers().context().now();
@@ -99,7 +99,6 @@ impl Drop for Asking {
 }
 
 impl Follower {
-    /// A node that follows nothing yet.
     pub fn new(router: Router) -> Self {
         let (sources, cache) = (Shared::default(), Shared::default());
         Self(Arc::new(Inner { router, sources, cache }))
@@ -118,19 +117,11 @@ impl Follower {
     }
 
     /// Like [`Follower::read`], for background work: an item that the network has lost may take some seconds.
-    ///
-    /// # Errors
-    ///
-    /// As [`Follower::read`].
     pub fn read_in_background(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
         self.follow(stream, Urgency::Never)
     }
 
     /// Like [`Follower::read`], for the changes of a feature that may never be used. Until the first one it is background work.
-    ///
-    /// # Errors
-    ///
-    /// As [`Follower::read`].
     pub fn read_changes(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
         self.follow(stream, Urgency::AfterFirstItem)
     }
@@ -147,10 +138,6 @@ impl Follower {
     }
 
     /// Reads a page of a stream, from one item on, at most [`PAGE_ITEMS_MAX`].
-    ///
-    /// # Errors
-    ///
-    /// Why there is no answer.
     pub async fn page(
         &self,
         stream: &StreamId,
@@ -182,8 +169,7 @@ impl Follower {
         self.0.sources.with(|sources| sources.get_mut(&shard)?.source.trusted(now))
     }
 
-    /// The answer to a question, if it is kept. It may be as old as a shard is trusted
-    /// ([`super::source::TRUST`]), and no older.
+    /// Looks up a query in the cache. An answer is at most [`super::source::TRUST`] old.
     pub(crate) fn kept(&self, shard: ShardId, request: &Request) -> Kept {
         // Its changes may come from another shard by now.
         if self.0.router.roster().next_shard_for(&request.to).is_some() {
@@ -231,12 +217,12 @@ impl Follower {
         self.0.cache.with(|cache| cache.bytes())
     }
 
-    /// An entity may have changed: what is kept of it is old.
+    /// Invalidates the cached answers of an entity.
     pub(crate) fn forget(&self, shard: ShardId, changed: Mark) {
         self.0.cache.with(|cache| cache.forget(shard, &[changed]));
     }
 
-    /// A frame has come.
+    /// Handles a frame from the leader of a shard.
     pub(crate) fn take(&self, shard: ShardId, frame: Frame) {
         if probe::buggify!(FrameDropped) {
             return;
@@ -254,7 +240,7 @@ impl Follower {
                 followed.woken.notify_one();
             }
             if !probe::mutant!(ChangesMissed) {
-                // In one step: no caller may find an answer that a frame has just made old.
+                // Atomically: no caller may find an answer that this frame invalidates.
                 self.0.cache.with(|cache| cache.forget(shard, &changed));
             }
         });
@@ -283,7 +269,7 @@ impl Follower {
         result
     }
 
-    /// Follows the streams that a split has taken from a shard where they are now.
+    /// Moves the subscriptions of streams that a split has moved to their new shard.
     fn follow_moved(&self, shard: ShardId) {
         let roster = self.0.router.roster();
         let home = |stream: &StreamId| roster.shard_for(&stream.entity).unwrap_or(shard);
@@ -294,7 +280,7 @@ impl Follower {
         }
     }
 
-    /// What to ask of a shard now; none when it is not followed any more.
+    /// The next poll for a shard; none when it is no longer followed.
     fn order(&self, shard: ShardId) -> Option<(Watch, Arc<Notify>)> {
         let now = self.0.router.peers().context().now();
         self.0.sources.with(|sources| {
@@ -329,7 +315,7 @@ impl Follower {
         }
     }
 
-    /// Reads some of what was missed. Returns whether that made a difference.
+    /// Reads a batch of missed items. Returns whether it made progress.
     async fn catch_up(&self, shard: ShardId) -> bool {
         let limit = probe::knob!(FollowReads, READS_MAX);
         let missing = self.with(shard, |source| source.missing(limit));
@@ -348,7 +334,7 @@ impl Follower {
     }
 }
 
-/// Follows a shard until it is idle: without readers and questions.
+/// Follows a shard until it has no readers and no queries.
 async fn keep(follower: Follower, shard: ShardId) {
     let context = follower.0.router.peers().context().clone();
     while let Some((watch, woken)) = follower.order(shard) {

@@ -3,21 +3,20 @@
 use cluster::stream::StreamId;
 use entity::{Offset, data};
 
-/// A node asks for what changes in a shard, and whether it has got everything so far.
+/// A subscriber's poll: updates its subscriptions, and checks that it has missed no frame.
 #[data]
 pub struct Watch {
-    /// Which session. A node begins a new one when anything may be missing.
+    /// A node starts a new session whenever it may have missed something.
     pub session: u64,
-    /// Counts the questions of the session from 1, with which it begins. One that comes late counts no
-    /// more.
+    /// Sequence number in the session; 1 opens it. A stale poll is ignored.
     pub number: u64,
-    /// Streams whose items it wants from now on.
+    /// Streams to subscribe to.
     pub follow: Vec<StreamId>,
-    /// Streams that it wants no more.
+    /// Streams to unsubscribe from.
     pub unfollow: Vec<StreamId>,
 }
 
-/// What the leader answers: it has led the shard at some moment since it was asked.
+/// Response to a poll. It proves that the sender led the shard at some moment after the poll was sent.
 #[data]
 pub struct Watched {
     /// Number of the last frame of this session: everything that had committed is in it, or in one
@@ -27,10 +26,9 @@ pub struct Watched {
     pub lasts: Vec<Offset>,
 }
 
-/// What has changed.
+/// A batch of invalidations and stream items for one subscriber.
 #[data]
 pub struct Frame {
-    /// Which session.
     pub session: u64,
     /// Counts the frames of the session from 1.
     pub number: u64,
@@ -43,9 +41,7 @@ pub struct Frame {
 /// An item of a stream.
 #[data]
 pub struct Item {
-    /// Of which stream.
     pub of: StreamId,
-    /// Its position.
     pub offset: Offset,
     /// The encoded item.
     pub item: Vec<u8>,

@@ -8,11 +8,11 @@ use tokio::sync::mpsc;
 /// The input of the reader of a stream.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Event {
-    /// What comes now begins behind this position.
+    /// The following items come after this offset.
     Begin(Offset),
     /// The next item.
     Item(Offset, Bytes),
-    /// Items before this position are no longer there: it goes on with this one.
+    /// Earlier items are no longer stored; the stream resumes at this offset.
     Gap(Offset),
     /// The shard has been silent for seconds: items may be delayed. They arrive once it is heard again.
     Silence,
@@ -32,9 +32,9 @@ pub(crate) enum Urgency {
 pub(crate) struct Followed {
     pub(super) is_confirmed: bool,
     pub(super) urgency: Urgency,
-    /// Readers have got everything up to here.
+    /// The last offset delivered to the readers.
     pub(super) position: Option<Offset>,
-    /// The last item that is known to be there.
+    /// The last offset known to exist.
     pub(super) last: Offset,
     pub(super) readers: Vec<mpsc::Sender<Event>>,
 }
@@ -83,7 +83,7 @@ impl Followed {
         self.last = self.last.max(page.last);
     }
 
-    /// A reader that does not keep up is left behind: it sees the end, and reads from where it was.
+    /// Disconnects a reader that does not keep up: its channel closes, and it resumes from its own offset.
     fn broadcast(&mut self, event: &Event) {
         self.readers.retain(|it| {
             let is_sent = it.try_send(event.clone()).is_ok();

@@ -22,34 +22,34 @@ const SILENCE: Duration = Duration::from_secs(5);
 /// Time without readers and queries after which a shard is no longer followed.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 
-/// Most frames that are kept because an earlier one is on its way.
+/// Most out-of-order frames that are buffered.
 const EARLY_MAX: usize = 256;
 
-/// A shard that is followed.
+/// State of the subscription to one shard.
 pub(crate) struct FollowedShard {
     session: u64,
-    /// Questions of the session so far.
+    /// Polls sent in this session.
     asked: u64,
     is_open: bool,
-    /// Frames 1 to this one have come.
+    /// Frames up to this number have arrived without a gap.
     received: u64,
     early: BTreeMap<u64, Frame>,
-    /// Frames up to this number will have come if none is lost; since when that is known.
+    /// The last frame that the leader says it has sent, and when this node learned that.
     promised: Option<(u64, Moment)>,
     trusted: Option<Moment>,
-    /// When nothing was missing last, and whether readers know that this was long ago.
+    /// When the subscription was last known to be complete, and whether readers were notified of the silence since.
     whole: Moment,
     is_silent: bool,
     streams: BTreeMap<StreamId, Followed>,
-    /// Whether one of them may not be confirmed.
+    /// Whether a stream may still lack the leader's confirmation.
     has_new: bool,
     unfollow: BTreeSet<StreamId>,
     wanted: Moment,
 }
 
 impl FollowedShard {
-    /// Nothing is known yet. `session` should be none that an earlier life of the node has used, nor an earlier
-    /// source of the same shard: what was kept under it would be trusted.
+    /// `session` must not have been used by an earlier run of the node, or by an earlier subscription to the shard:
+    /// answers cached under it would be trusted.
     pub(crate) fn new(session: u64, now: Moment) -> Self {
         Self {
             session: if probe::mutant!(CacheSessionReused) { 0 } else { session },
@@ -100,7 +100,7 @@ impl FollowedShard {
         self.streams.extract_if(.., |stream, it| !it.is_confirmed && has_moved(stream)).collect()
     }
 
-    /// Goes on with a stream that has moved here. If new readers were quicker, the old ones see the end.
+    /// Takes over a stream that has moved to this shard. If it has new readers already, the old ones are disconnected.
     pub(crate) fn adopt(&mut self, stream: StreamId, followed: Followed) {
         self.unfollow.remove(&stream);
         self.streams.entry(stream).or_insert(followed);
@@ -113,10 +113,10 @@ impl FollowedShard {
         self.trusted.is_some_and(|until| now < until).then_some(self.session)
     }
 
-    /// What to ask of the leader now.
+    /// Builds the next poll.
     pub(crate) fn order(&mut self) -> Watch {
         if !self.is_open {
-            // A leader that got the last question and one that gets this must not count together.
+            // A new session, since this poll may reach another leader than the last one did.
             self.session = self.session.wrapping_add(1);
             self.asked = 0;
             self.begin();
@@ -129,7 +129,7 @@ impl FollowedShard {
         Watch { session: self.session, number: self.asked, follow, unfollow }
     }
 
-    /// Streams without readers are followed no longer.
+    /// Unsubscribes from streams without readers.
     fn leave_unread(&mut self) {
         for followed in self.streams.values_mut() {
             followed.readers.retain(|it| !it.is_closed());
@@ -138,7 +138,8 @@ impl FollowedShard {
         self.unfollow.extend(unread.map(|(stream, _)| stream));
     }
 
-    /// The leader has answered what was `asked` then. Without an answer it does not know the session.
+    /// Handles the response to a poll sent at `asked`. An empty response means that the leader does not know the
+    /// session.
     pub(crate) fn answered(&mut self, watch: Watch, asked: Moment, answer: Option<Watched>) {
         if watch.session != self.session {
             return;
@@ -182,7 +183,7 @@ impl FollowedShard {
         self.is_silent = true;
         probe::sometimes!(SilenceReported, !self.streams.is_empty());
         for followed in self.streams.values_mut() {
-            // A reader that does not keep up sees the end.
+            // A reader that does not keep up is disconnected.
             followed.readers.retain(|it| it.try_send(Event::Silence).is_ok());
         }
     }
@@ -201,7 +202,7 @@ impl FollowedShard {
         self.has_new = !self.streams.is_empty();
     }
 
-    /// A frame has come. Returns what has changed.
+    /// Handles a frame. Returns the entities that have changed.
     pub(crate) fn frame(&mut self, frame: Frame) -> Vec<Mark> {
         let mut changed = Vec::new();
         if frame.session != self.session || frame.number <= self.received {
@@ -237,14 +238,14 @@ impl FollowedShard {
         missing.take(limit).collect()
     }
 
-    /// Items that were missing have been read.
+    /// Delivers a page of missed items.
     pub(crate) fn page(&mut self, stream: &StreamId, page: StreamPage) {
         if let Some(followed) = self.streams.get_mut(stream) {
             followed.page(page);
         }
     }
 
-    /// Whether there has been no reader and no question for long.
+    /// Whether there has been no reader and no query for [`IDLE_MAX`].
     pub(crate) fn is_idle(&self, now: Moment) -> bool {
         self.streams.is_empty() && now - self.wanted > IDLE_MAX
     }

@@ -12,9 +12,7 @@ use crate::client::Client;
 /// A consumer of the event log of one shard.
 #[derive(Clone, Copy, Debug)]
 pub struct Consumer<'a> {
-    /// The client of this node.
     pub client: &'a Client,
-    /// The shard.
     pub shard: ShardId,
     /// Its name among the consumers of the shard.
     pub name: &'a str,

@@ -43,7 +43,7 @@ pub(crate) struct Planner<'a> {
 /// The disk of a node, in bytes.
 struct Space {
     used: u64,
-    /// What it can take before it is nearly full.
+    /// Free space above the reserve.
     room: u64,
 }
 
@@ -57,7 +57,7 @@ impl<'a> Planner<'a> {
     pub(crate) async fn tidy(&mut self, roster: &Roster, gone: &BTreeSet<NodeId>) -> bool {
         let (now, kept) = (self.parts.clock.now(), probe::knob!(FormerKept, FORMER_KEPT));
         for (&shard, home) in &roster.homes {
-            // The clock that has dated it may have been ahead.
+            // The clock that set this time may have been ahead.
             let step =
                 if home.former.is_some_and(|(_, at)| now.since(at).max(at.since(now)) >= kept) {
                     self.pause = RETRY_PAUSE;

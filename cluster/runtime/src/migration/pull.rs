@@ -31,7 +31,7 @@ const READS_MAX: usize = 64;
 /// An answer ends above so many bytes of records.
 const RECORDS_BYTES: usize = 1 << 20;
 
-/// Asks for what a shard has in one of its groups behind some progress.
+/// Request for the records and rows of a shard in one group, from the progress of the copy on.
 #[data]
 pub(super) struct Pull {
     pub(super) group: GroupId,

@@ -37,7 +37,7 @@ struct Claim<'a> {
 }
 
 impl Tenant {
-    /// Ends the stay of an epoch.
+    /// Seals the shard's residence of an epoch in this group.
     pub(crate) async fn seal(&self, epoch: u32) -> Option<()> {
         let mut claim = self.claim(0).await?;
         if claim.epoch == epoch && claim.stage == Stage::Serving {
@@ -46,7 +46,7 @@ impl Tenant {
         Some(())
     }
 
-    /// Removes the rows of a stay before an epoch, or those of a copy, which can always be made again.
+    /// Removes the rows of a residence before an epoch, or those of an unfinished copy, which can be repeated.
     pub(crate) async fn clear(&self, epoch: u32) -> Option<()> {
         // Most shards have never been here.
         self.ledgers.open(self.shard, 0).settle().await;
@@ -79,7 +79,7 @@ impl Tenant {
             && home.migration.is_some_and(|it| it.is_sealing && it.to == self.group.id())
     }
 
-    /// Begins the stay of an epoch with a copy from another group.
+    /// Starts the residence of an epoch by copying the shard from another group.
     pub(crate) async fn fill(&self, source: GroupId, epoch: u32) -> Option<()> {
         let mut claim = self.claim(0).await?;
         let progress = match &claim.stage {

@@ -1,4 +1,4 @@
-//! The consistency of one request: what it asks for, and what it has seen.
+//! The consistency of one request: its level, and what its session has seen.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,21 +11,21 @@ tokio::task_local! {
     static READS: Option<Reads>;
 }
 
-/// What the reads of a request may miss. Without one they are linearizable.
+/// A consistency level for the reads of a request. The default is linearizable.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Consistency {
-    /// Nothing that had committed when the session saw anything, or wrote it.
+    /// Reads reflect everything that the session has written or seen.
     Session(Option<SessionStamp>),
-    /// Anything, or anything that has committed within so long.
+    /// Reads may be stale, optionally by at most this long.
     Eventual(Option<Duration>),
 }
 
-/// A moment in one life of a node, by which all that a session has seen had committed.
+/// Session token: a moment in one run of a node, by which everything that the session has seen had committed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct SessionStamp {
-    /// Drawn by the node when it started.
+    /// Random id of that run.
     pub life: u64,
-    /// Since then.
+    /// Time since the node started.
     pub micros: u64,
 }
 
@@ -57,7 +57,7 @@ impl Reads {
             Consistency::Session(Some(it)) if it.life == life => {
                 begun + Duration::from_micros(it.micros)
             }
-            // All that is known of the moment of another node is that it is past.
+            // Another node's moment cannot be compared with ours, so the current one is used.
             Consistency::Session(Some(_)) => node.router().peers().context().now(),
             Consistency::Session(None) | Consistency::Eventual(_) => begun,
         };
@@ -65,29 +65,29 @@ impl Reads {
         Self(Arc::new(Inner { consistency, life, begun, seen }))
     }
 
-    /// Has all requests to entities that `work` makes belong to this one.
+    /// Runs `work` with this request's consistency.
     pub fn scope<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
         READS.scope(Some(self.clone()), work)
     }
 
-    /// Has the requests that `work` makes belong to none: no client sees their answers.
+    /// Runs `work` outside of any request's consistency, for reads whose answers no client sees.
     pub(super) fn outside<F: Future>(work: F) -> impl Future<Output = F::Output> {
         READS.scope(None, work)
     }
 
-    /// Lets replicas answer the request under way, if it asks for less than strong consistency. For one that changes nothing,
-    /// and whose answer is kept nowhere.
+    /// Lets replicas answer the current request, if it asks for less than strong consistency. Only for requests that
+    /// change nothing, and whose answer is not stored.
     pub fn allow_replicas() {
         Self::current().inspect(|it| it.0.seen.with(|seen| seen.uses_replicas = true));
     }
 
-    /// What the next request of the session has to bring.
+    /// The token for the next request of the session.
     pub fn stamp(&self) -> SessionStamp {
         let micros = (self.seen().until - self.0.begun).as_nanos().div_ceil(1_000);
         SessionStamp { life: self.0.life, micros: micros.try_into().unwrap_or(u64::MAX) }
     }
 
-    /// The answers have all that had committed so long before they were asked for.
+    /// Staleness of the oldest answer.
     pub fn age(&self) -> Duration {
         self.seen().age
     }

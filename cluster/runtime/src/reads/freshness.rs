@@ -13,7 +13,7 @@ use super::consistency::Reads;
 use crate::calls::ask_directly;
 use crate::router::Router;
 
-/// Pause between two questions to a leader.
+/// Interval between polls of a leader.
 const PERIOD: Duration = Duration::from_millis(250);
 
 /// Time without reads after which a leader is asked no more.
@@ -22,15 +22,14 @@ const IDLE_MAX: Duration = Duration::from_secs(30);
 /// Answers that are kept of a shard. A replica that is behind all of them is dated by the time of day.
 const ANSWERS_MAX: usize = 64;
 
-/// The leaders that this node asks. Clones share state.
+/// Polls leaders for the time of their last record, to bound the staleness of replicas. Clones share state.
 #[derive(Clone, Default)]
 pub(super) struct Freshness(Arc<Shared<BTreeMap<ShardId, Polled>>>);
 
-/// What is known of one shard.
 pub(super) struct Polled {
     /// Oldest first, each of another record.
     answers: VecDeque<Answered>,
-    /// Whether the last question had no answer.
+    /// Whether the last poll was unanswered.
     pub(super) is_leaderless: bool,
     read_at: Moment,
 }
@@ -41,12 +40,12 @@ struct Answered {
     time: Time,
     /// When the first answer with this time came: the record had committed by then.
     known: Moment,
-    /// When the last question with this answer was asked: no later record had committed by then.
+    /// When the last poll with this answer was sent: no later record had committed by then.
     asked: Moment,
 }
 
 impl Freshness {
-    /// Looks at what is known of a shard, whose leader is asked from now on.
+    /// Calls a closure with the state of a shard, and starts polling its leader.
     pub(super) fn of<R>(
         &self,
         router: &Router,
@@ -107,13 +106,13 @@ impl Polled {
         }
     }
 
-    /// A replica whose last record has this time has all that had committed before the moment returned.
+    /// A moment before which every commit is in a replica whose last record has this time.
     pub(super) fn complete_until(&self, time: Time) -> Option<Moment> {
         let is_applied = |it: &&Answered| it.time <= time || probe::mutant!(AgeUnderstated);
         self.answers.iter().rfind(is_applied).map(|it| it.asked)
     }
 
-    /// All that such a replica has had committed by the moment returned, if an earlier one than now is known.
+    /// A moment by which all records of such a replica had committed, if one before now is known.
     pub(super) fn committed_by(&self, time: Time) -> Option<Moment> {
         self.answers.iter().find(|it| it.time >= time).map(|it| it.known)
     }

@@ -18,7 +18,7 @@ use crate::host::Parts;
 /// Longest wait for the local replica, beyond the round trips.
 const TIMEOUT: Duration = Duration::from_millis(100);
 
-/// For how long leaders answer after that.
+/// How long reads go to leaders after that timeout.
 const LAGGING_FOR: Duration = Duration::from_secs(1);
 
 /// Most queries of one shard. No entry is applied while they run.

@@ -25,14 +25,14 @@ const SERVICE: &str = "replicas.read";
 /// Timeout for the answer of a replica.
 const REPLICA_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// An older replica answers no session, and an eventual read only if that allows more and no leader answers. So a block or a
-/// logout is passed over no longer than by the read cache.
+/// Maximum staleness of a replica for session reads. Eventual reads use an older one only if they allow it and no
+/// leader answers. So a block or a logout is missed no longer than by the read cache.
 pub const FRESH_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// How long an eventual read waits for a leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The asking side of a node.
+/// Serves the reads of this node from replicas where it can.
 #[derive(Default)]
 pub(crate) struct ReplicaReader(Freshness, pub(super) Lagging, pub(super) SlowQueries);
 
@@ -139,7 +139,7 @@ pub(crate) async fn serve(parts: &Parts) {
     parts.rpc.serve(SERVICE, answer).await;
 }
 
-/// Asks the replica on this node. None if one of the queries takes the leader.
+/// Queries the replica on this node. None if one of the queries needs the leader.
 async fn read(parts: &Parts, shard: ShardId, requests: &[Request]) -> Option<Found> {
     read_group(parts, &parts.router.hosted(shard)?.group?, (shard, requests), None).await
 }

@@ -51,7 +51,7 @@ impl Record {
         Self { restarts: Arc::clone(&self.restarts), failing: Arc::default() }
     }
 
-    /// Has the counter of a child exist before its first failure: a rate needs the 0.
+    /// Creates the restart counter of a child before its first failure: a rate needs the initial 0.
     pub(super) fn register(&self, name: &str) {
         self.add(name, 0);
     }
@@ -61,7 +61,7 @@ impl Record {
         self.add(name, 1);
     }
 
-    /// Counts the failure of a task that is restarted, and yields the pause before that.
+    /// Counts the failure of a task, and returns the backoff before its restart.
     pub(super) fn fail(&self, name: &str, failures: &mut Failures, now: Moment) -> Duration {
         self.count(name);
         failures.0.retain(|at| now - *at < WINDOW);

@@ -16,7 +16,7 @@ use tokio::task::AbortHandle;
 
 use super::failures::{Failures, Record, caught};
 
-/// What a task does that is restarted.
+/// Creates the future of a restartable task.
 type Work = Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Tasks of one kind.

@@ -16,7 +16,7 @@ use tokio::task::AbortHandle;
 use super::failures::{Failures, Record, caught};
 use super::group::Group;
 
-/// What a child does, from its start to its end. An error is a failure, and so is a panic.
+/// Creates the future of a child. An error is a failure, and so is a panic.
 pub type Work =
     Arc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<(), String>> + Send>> + Send + Sync>;
 
@@ -24,14 +24,14 @@ pub type Work =
 /// child is restarted for ever.
 pub const FAILURES_MAX: usize = 8;
 
-/// Work with a name.
+/// Specification of a supervised task.
 #[derive(Clone)]
 pub struct Child {
     /// Unique under its supervisor. Metrics count restarts by its first word.
     pub name: String,
-    /// What it does. It is called again for each restart.
+    /// Called for each start.
     pub work: Work,
-    /// Whether it is begun anew when it ends without a failure.
+    /// Whether it is restarted when it ends without a failure.
     pub is_permanent: bool,
 }
 
@@ -55,7 +55,7 @@ impl Child {
     }
 }
 
-/// One for one: a child that fails begins anew, the others go on.
+/// The supervisor actor. Its strategy is one-for-one: only the failed child is restarted.
 struct Supervision;
 
 /// A running supervisor. Clones share state.
@@ -124,8 +124,7 @@ impl Supervisor {
         Ok(Self { actor, context: context.clone(), record, groups: Arc::default() })
     }
 
-    /// Starts a supervisor under this one. It is begun anew, empty, if it fails: `fill` starts its
-    /// children each time.
+    /// Starts a child supervisor. After a failure it restarts empty, so `fill` starts its children each time.
     pub fn branch<F>(&self, name: &str, fill: impl Fn(Self) -> F + Send + Sync + 'static)
     where
         F: Future<Output = ()> + Send + 'static,
@@ -151,8 +150,8 @@ impl Supervisor {
         self.order(Order::Start(child));
     }
 
-    /// Starts a task in a group, on the runtime of the caller. A panic ends this task alone, and is counted. For work that
-    /// something else begins anew: a client reconnects, a queue retries its job.
+    /// Starts a task in a group, on the runtime of the caller. A panic ends this task alone, and is counted. For work
+    /// that is retried elsewhere: a client reconnects, a queue retries its job.
     pub fn spawn<F>(&self, group: &'static str, task: F) -> AbortHandle
     where
         F: Future<Output = ()> + Send + 'static,
@@ -208,7 +207,7 @@ impl Supervisor {
     }
 
     fn order(&self, order: Order) {
-        // It is going down, and does not need the order any more.
+        // A supervisor that is shutting down does not need the message.
         drop(self.actor.cast(order));
     }
 }
@@ -218,7 +217,7 @@ fn notify(failed: oneshot::Sender<()>) {
     failed.send(()).ok();
 }
 
-/// Kills a supervisor with the work that it is.
+/// Kills a child supervisor when its task is dropped.
 struct BranchGuard(Supervisor);
 
 impl Drop for BranchGuard {
@@ -331,7 +330,7 @@ impl Children {
     }
 }
 
-/// An actor around one piece of work.
+/// The actor that runs one child.
 struct Worker;
 
 /// The work has ended.
