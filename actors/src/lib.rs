@@ -4,10 +4,27 @@
 //! that needs more than one command or query, and a [`Service`](entity::Service) that names what a node takes of it.
 //! Services use each other's `api` only. [`exports`] is here because it reads services of every crate.
 //!
-//! **A service is registered by its `pub mod` line** in the `lib.rs` of its crate. From these lines `build.rs` makes
-//! [`services()`], `workloads()`, the re-exports of this crate, and a `services()` for each crate but `base`.
+//! **A service is registered in two lists**: in the `services.rs` of its crate, unless that is `base`, and in that of this crate.
 
 pub mod exports;
 mod services;
 
-pub use services::*;
+pub use ::base::*;
+pub use ::chat::*;
+pub use ::crawler::*;
+pub use ::drive::*;
+pub use ::files::*;
+pub use ::keys::*;
+pub use ::links::*;
+pub use ::lists::*;
+pub use ::moderation::*;
+pub use ::recommend::*;
+pub use ::search::*;
+pub use ::social::*;
+pub use ::trends::*;
+pub use ::upstreams::*;
+pub use ::warehouse::*;
+
+pub use services::services;
+#[cfg(feature = "simulated")]
+pub use services::workloads;

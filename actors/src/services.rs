@@ -1,3 +1,98 @@
-//! The list of the services of a crate, which `build.rs` generates.
+//! The lists of all services and of their workloads. Both are in alphabetical order, on which seeds depend.
 
-include!(concat!(env!("OUT_DIR"), "/services.rs"));
+use entity::Service;
+#[cfg(feature = "simulated")]
+use workload::Load;
+
+/// Every service.
+pub fn services() -> Vec<Service> {
+    vec![
+        crate::accounts::service(),
+        crate::api_keys::service(),
+        crate::audit::service(),
+        crate::blocks::service(),
+        crate::certificates::service(),
+        crate::chat::service(),
+        crate::crawls::service(),
+        crate::drive::service(),
+        crate::exports::service(),
+        crate::feeds::service(),
+        crate::flags::service(),
+        crate::follows::service(),
+        crate::functions::service(),
+        crate::identities::service(),
+        crate::ids::service(),
+        crate::jobs::service(),
+        crate::limits::service(),
+        crate::links::service(),
+        crate::lists::service(),
+        crate::media::service(),
+        crate::moderation::service(),
+        crate::notifications::service(),
+        crate::objects::service(),
+        crate::polls::service(),
+        crate::posts::service(),
+        crate::presence::service(),
+        crate::previews::service(),
+        crate::purges::service(),
+        crate::reactions::service(),
+        crate::realtime::service(),
+        crate::recommendations::service(),
+        crate::sagas::service(),
+        crate::schedules::service(),
+        crate::search::service(),
+        crate::stores::service(),
+        crate::trends::service(),
+        crate::upstreams::service(),
+        crate::videos::service(),
+        crate::warehouse::service(),
+        crate::webhooks::service(),
+    ]
+}
+
+/// The workload of every service.
+#[cfg(feature = "simulated")]
+pub fn workloads() -> Vec<Load> {
+    vec![
+        Load { name: "accounts", make: crate::accounts::workload::workload },
+        Load { name: "api_keys", make: crate::api_keys::workload::workload },
+        Load { name: "audit", make: crate::audit::workload::workload },
+        Load { name: "blocks", make: crate::blocks::workload::workload },
+        Load { name: "certificates", make: crate::certificates::workload::workload },
+        Load { name: "chat", make: crate::chat::workload::workload },
+        Load { name: "crawls", make: crate::crawls::workload::workload },
+        Load { name: "drive", make: crate::drive::workload::workload },
+        Load { name: "exports", make: crate::exports::workload::workload },
+        Load { name: "feeds", make: crate::feeds::workload::workload },
+        Load { name: "flags", make: crate::flags::workload::workload },
+        Load { name: "follows", make: crate::follows::workload::workload },
+        Load { name: "functions", make: crate::functions::workload::workload },
+        Load { name: "identities", make: crate::identities::workload::workload },
+        Load { name: "ids", make: crate::ids::workload::workload },
+        Load { name: "jobs", make: crate::jobs::workload::workload },
+        Load { name: "limits", make: crate::limits::workload::workload },
+        Load { name: "links", make: crate::links::workload::workload },
+        Load { name: "lists", make: crate::lists::workload::workload },
+        Load { name: "media", make: crate::media::workload::workload },
+        Load { name: "moderation", make: crate::moderation::workload::workload },
+        Load { name: "notifications", make: crate::notifications::workload::workload },
+        Load { name: "objects", make: crate::objects::workload::workload },
+        Load { name: "polls", make: crate::polls::workload::workload },
+        Load { name: "posts", make: crate::posts::workload::workload },
+        Load { name: "presence", make: crate::presence::workload::workload },
+        Load { name: "previews", make: crate::previews::workload::workload },
+        Load { name: "purges", make: crate::purges::workload::workload },
+        Load { name: "reactions", make: crate::reactions::workload::workload },
+        Load { name: "realtime", make: crate::realtime::workload::workload },
+        Load { name: "recommendations", make: crate::recommendations::workload::workload },
+        Load { name: "sagas", make: crate::sagas::workload::workload },
+        Load { name: "schedules", make: crate::schedules::workload::workload },
+        Load { name: "search", make: crate::search::workload::workload },
+        Load { name: "stores", make: crate::stores::workload::workload },
+        Load { name: "trends", make: crate::trends::workload::workload },
+        Load { name: "upstreams", make: crate::upstreams::workload::workload },
+        Load { name: "videos", make: crate::videos::workload::workload },
+        Load { name: "warehouse", make: crate::warehouse::workload::workload },
+        Load { name: "webhooks", make: crate::webhooks::workload::workload },
+    ]
+}

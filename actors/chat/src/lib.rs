@@ -3,7 +3,6 @@
 pub mod chat;
 pub mod presence;
 
-#[path = "../../src/services.rs"]
 mod services;
 
 pub use services::services;

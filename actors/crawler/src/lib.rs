@@ -3,7 +3,6 @@
 pub mod crawls;
 pub mod previews;
 
-#[path = "../../src/services.rs"]
 mod services;
 
 pub use services::services;

@@ -5,7 +5,6 @@ pub mod objects;
 pub mod purges;
 pub mod videos;
 
-#[path = "../../src/services.rs"]
 mod services;
 
 pub use services::services;

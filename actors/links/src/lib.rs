@@ -2,7 +2,6 @@
 
 pub mod links;
 
-#[path = "../../src/services.rs"]
 mod services;
 
 pub use services::services;

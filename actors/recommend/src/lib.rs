@@ -2,7 +2,6 @@
 
 pub mod recommendations;
 
-#[path = "../../src/services.rs"]
 mod services;
 
 pub use services::services;

@@ -8,7 +8,6 @@ pub mod polls;
 pub mod posts;
 pub mod reactions;
 
-#[path = "../../src/services.rs"]
 mod services;
 
 pub use services::services;

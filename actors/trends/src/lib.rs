@@ -2,7 +2,6 @@
 
 pub mod trends;
 
-#[path = "../../src/services.rs"]
 mod services;
 
 pub use services::services;

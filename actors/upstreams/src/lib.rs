@@ -9,7 +9,6 @@ mod syntax;
 pub mod upstreams;
 pub mod webhooks;
 
-#[path = "../../src/services.rs"]
 mod services;
 
 pub use services::services;

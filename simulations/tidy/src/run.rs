@@ -47,6 +47,7 @@ const OF_TREE: &[OfTree] = &[
     releases::old_versions,
     services::incomplete_services,
     services::undocumented_settings,
+    services::unlisted_services,
     size::long_crates,
     unit_tests::disabled_tests,
 ];

@@ -8,6 +8,9 @@ use crate::file::File;
 /// Where operators find every setting.
 const SETTINGS: &str = "config/roost.toml";
 
+/// The lists of all services and workloads.
+const ALL: &str = "actors/src/services.rs";
+
 /// What every service has in its folder.
 const PARTS: [&str; 4] = ["api.rs", "mod.rs", "service.rs", "workload.rs"];
 
@@ -25,6 +28,22 @@ pub fn incomplete_services(files: &[File]) -> Vec<Fault> {
         let golden = format!("{folder}/golden/");
         if !files.iter().any(|it| it.path.starts_with(&golden) && it.has_extension("txt")) {
             miss(format!("{golden} holds no transcript (.txt)"));
+        }
+    }
+    faults
+}
+
+/// Finds services that the list of all services or that of their crate lacks. `base` has no list.
+pub fn unlisted_services(files: &[File]) -> Vec<Fault> {
+    let mut faults = Vec::new();
+    for (source, name) in folders(files).into_iter().filter_map(|it| it.rsplit_once('/')) {
+        let (own, definition) =
+            (format!("{source}/services.rs"), format!("crate::{name}::service"));
+        let workload = format!("name: \"{name}\", make: crate::{name}::workload::workload");
+        for (list, entry) in [(ALL, &definition), (ALL, &workload), (own.as_str(), &definition)] {
+            if files.iter().any(|it| it.path == list && !it.text.contains(entry)) {
+                faults.push(Fault::new(list, 1, "service", format!("`{entry}` is missing")));
+            }
         }
     }
     faults
@@ -69,6 +88,20 @@ mod tests {
         let paths = WHOLE.iter().chain(["actors/src/lib.rs"].iter());
         let files: Vec<File> = paths.map(|it| File::new(it, "")).collect();
         assert_eq!(incomplete_services(&files), []);
+    }
+
+    #[test]
+    fn unlisted_service_is_found() {
+        let both = "crate::chat::service(), name: \"chat\", make: crate::chat::workload::workload";
+        let one = "crate::chat::service";
+        for (all, own, expected) in [(both, one, 0), (both, "", 1), (one, one, 1), ("", one, 2)] {
+            let files = [
+                File::new(WHOLE[0], ""),
+                File::new(ALL, all),
+                File::new("actors/chat/src/services.rs", own),
+            ];
+            assert_eq!(unlisted_services(&files).len(), expected, "{all}; {own}");
+        }
     }
 
     #[test]

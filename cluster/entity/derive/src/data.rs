@@ -116,7 +116,9 @@ fn parse(flavor: Flavor, arguments: TokenStream) -> syn::Result<Arguments> {
     parser.parse2(arguments).map_err(|it| Error::new(it.span(), format!("{it}; {USAGE}")))?;
     let missing = match (&given.version, &given.release, &given.previous) {
         (None, None, None) | (Some(_), Some(_), Some(_)) => return Ok(given),
-        (Some(_), None, _) | (None, Some(_), None) if flavor == Flavor::Builtin => return Ok(given),
+        (Some(_), None, _) | (None, Some(_), None) if flavor == Flavor::Builtin => {
+            return Ok(given);
+        }
         (None, ..) => "version",
         (_, None, _) => "release",
         (.., None) => "previous",

@@ -1,0 +1,17 @@
+//! The list of the services of this crate.
+
+use std::iter::once_with;
+
+use entity::Service;
+
+/// The services of this crate and of those that it builds on, but for `base`. Some may come twice.
+pub fn services() -> impl Iterator<Item = Service> + Send {
+    once_with(crate::blocks::service)
+        .chain(once_with(crate::feeds::service))
+        .chain(once_with(crate::follows::service))
+        .chain(once_with(crate::notifications::service))
+        .chain(once_with(crate::polls::service))
+        .chain(once_with(crate::posts::service))
+        .chain(once_with(crate::reactions::service))
+        .chain(files::services())
+}
