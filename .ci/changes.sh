@@ -105,24 +105,25 @@ select_for() {
         has_web=1
         return
     elif [[ $crate == . ]]; then
-        [[ $file != *.toml && $file != Cargo.lock ]] || has_rust=1
+        [[ $file != *.toml && $file != Cargo.lock && $file != node/* ]] || has_rust=1
+        [[ $file != simulations/scenarios/* ]] || filters['(package(=simulations) & test(/^(list|mutants|scenarios)::/))']=1
         return 0
     fi
     has_rust=1
     package=$(package_in "$crate")
     case $file in
-    node/tests/* | simulations/tests/*) select_tests "${file%%/*}" "$file" ;;
-    simulations/scenarios/*) filters['(package(=simulations) & test(/^(list|mutants|scenarios)::/))']=1 ;;
+    node/tests/*) select_tests node "$file" ;;
+    node/platform/tests/* | simulations/sim/tests/*) select_tests "$crate" "$file" ;;
     cluster/*) select_cluster "$package" ;;
     *)
-        if [[ $crate == node || $crate == simulations ]]; then
+        if [[ $crate == node/platform || $crate == simulations/sim ]]; then
             filters["(package(=$package) & not kind(test))"]=1
         else
             filters["package(=$package)"]=1
         fi
         case $crate in
-        actors | actors/*) select_service "$crate" "$file" ;;
-        simulations | simulations/simulator) filters['binary_id(=simulations::repeat) | binary_id(=simulations::golden)']=1 has_cluster=1 ;;
+        actors/*) select_service "$crate" "$file" ;;
+        simulations/sim | simulations/simulator) filters['binary_id(=simulations::repeat) | binary_id(=simulations::golden)']=1 has_cluster=1 ;;
         *) select_http "$package" ;;
         esac
         ;;

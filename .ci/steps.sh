@@ -44,7 +44,7 @@ step_web() {
 
 step_web-lint() {
     npm --prefix node/sdk run --silent lint && npm --prefix node/web run --silent lint &&
-        env -C node/libs/isolate ../../web/node_modules/.bin/biome lint --error-on-warnings
+        env -C node/plugins/edge/isolate ../../../web/node_modules/.bin/biome lint --error-on-warnings
 }
 
 step_web-test() { npm --prefix node/sdk run --silent test && npm --prefix node/web run --silent test; }

@@ -23,7 +23,7 @@ use crate::files::processed;
 
 /// The program; its first lines say what it does.
 const WORKER: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../../workers/video/tests/media-worker.sh");
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../plugins/files/video/tests/media-worker.sh");
 
 async fn videos() -> Rig {
     Rig::start(&with_worker()).await

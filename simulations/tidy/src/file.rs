@@ -61,7 +61,7 @@ impl File {
         self.path.split('/').any(|part| matches!(part, "tests" | "tests.rs"))
     }
 
-    /// The service that the file belongs to, with its folder: `actors/CRATE/src/SERVICE` or `actors/src/SERVICE`.
+    /// The service that the file belongs to, with its folder: `actors/CRATE/src/SERVICE`.
     pub fn service(&self) -> Option<(&str, &str)> {
         // Examples are applications, with a layout of their own.
         let path = self.path.strip_prefix("actors/").filter(|it| !it.starts_with("examples/"))?;

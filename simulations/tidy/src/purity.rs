@@ -24,7 +24,7 @@ const BANNED_CRATES: [(&str, &str); 2] =
 
 /// Where ports are driven: there are tasks, and the production side of a port may block.
 const DRIVERS: [&str; 8] = [
-    "cluster/engine/fjall/",
+    "cluster/engine-fjall/",
     "cluster/fdb/",
     "cluster/quic/",
     "cluster/raft/",
@@ -134,7 +134,7 @@ mod tests {
             ("cluster/runtime/src/a.rs", "select! { biased; () = a => {} }", 0),
             ("cluster/runtime/src/a.rs", "select(a, b)", 0),
             ("cluster/runtime/tests/a.rs", "select! { () = a => {} }", 0),
-            ("node/src/a.rs", "select! { () = a => {} }", 0),
+            ("node/platform/src/a.rs", "select! { () = a => {} }", 0),
         ] {
             assert_eq!(unordered_waits(&File::new(path, text)).len(), expected, "{path}: {text}");
         }
@@ -150,10 +150,10 @@ mod tests {
         ] {
             check("actors/chat/src/chat/room.rs", text, 0);
         }
-        check("cluster/src/wire.rs", "use serde_json::Value;", 0);
-        check("cluster/tests/port.rs", "use std::fs;", 0);
+        check("cluster/core/src/wire.rs", "use serde_json::Value;", 0);
+        check("cluster/core/tests/port.rs", "use std::fs;", 0);
         check("cluster/raft/src/group.rs", "async fn f() {}", 0);
         check("actors/examples/shop/src/main.rs", "async fn f() {}", 0);
-        check("node/src/disk.rs", "use std::fs;", 0);
+        check("node/platform/src/disk.rs", "use std::fs;", 0);
     }
 }

@@ -17,11 +17,11 @@ const MECHANISM: [&str; 9] = [
     "cluster/runtime/src/floor.rs",
     "cluster/runtime/src/leadership.rs",
     "cluster/runtime/src/node.rs",
-    "cluster/src/meta/",
-    "node/boot/",
-    "node/workers/backup/src/archive.rs",
-    "node/workers/backup/src/restore.rs",
-    "simulations/src/nodes/upgrade.rs",
+    "cluster/core/src/meta/",
+    "node/core/boot/",
+    "node/plugins/backup/src/archive.rs",
+    "node/plugins/backup/src/restore.rs",
+    "simulations/sim/src/nodes/upgrade.rs",
 ];
 
 /// Applications, which number their own releases.
@@ -35,8 +35,12 @@ const NO_FORKS: [&str; 2] = [DEFINITION, "simulations/"];
 const OLD_LAYOUTS: &str = "old_layouts.rs";
 
 /// What may speak of old versions, besides [`OLD_LAYOUTS`]. Measured figures name the version that was measured.
-const HISTORY: [&str; 4] =
-    ["CHANGELOG.md", "docs/benchmarks.md", "docs/upgrade.md", "node/workers/migrations/"];
+const HISTORY: [&str; 4] = [
+    "CHANGELOG.md",
+    "docs/benchmarks.md",
+    "docs/upgrade.md",
+    "node/plugins/migrations/migrations/",
+];
 
 /// Most places that ask for the release. Each is a path that few tests take, and that the next release has to delete.
 const FORKS_MAX: usize = 30;
@@ -240,7 +244,7 @@ mod tests {
             ("a.rs", "f(Release(5))", 1),
             ("a.rs", "const SINCE: Release = Release(5);", 1),
             ("a.rs", "const SINCE: entity::Release = Release::NEWEST;", 1),
-            ("cluster/src/meta/a.rs", "f(Release(3))", 1),
+            ("cluster/core/src/meta/a.rs", "f(Release(3))", 1),
             ("a.rs", "const fn f() -> Release { Release(stored) }", 0),
             ("a.rs", "#[cfg(test)] mod tests { const A: Release = Release(4); }", 0),
             ("a/tests/a.rs", "f(Release(4))", 0),
@@ -262,7 +266,7 @@ mod tests {
             ("a.rs", "it.encoded(Release::NEWEST).len() <= MAX", 0),
             ("a.rs", "let a: Option<Release> = it.release;", 0),
             ("a.rs", "#[test] fn f() {\nrelease < 5\n}", 0),
-            ("cluster/src/meta/a.rs", "node.release < to.release", 0),
+            ("cluster/core/src/meta/a.rs", "node.release < to.release", 0),
         ] {
             let found = release_comparisons(&File::new(path, text));
             assert_eq!(found.len(), expected, "{path}: {text}");

@@ -9,7 +9,7 @@ use crate::file::File;
 const SETTINGS: &str = "config/roost.toml";
 
 /// The lists of all services and workloads.
-const ALL: &str = "actors/src/services.rs";
+const ALL: &str = "actors/all/src/services.rs";
 
 /// What every service has in its folder.
 const PARTS: [&str; 4] = ["api.rs", "mod.rs", "service.rs", "workload.rs"];
@@ -85,7 +85,7 @@ mod tests {
 
     #[test]
     fn whole_service_passes() {
-        let paths = WHOLE.iter().chain(["actors/src/lib.rs"].iter());
+        let paths = WHOLE.iter().chain(["actors/all/src/lib.rs"].iter());
         let files: Vec<File> = paths.map(|it| File::new(it, "")).collect();
         assert_eq!(incomplete_services(&files), []);
     }

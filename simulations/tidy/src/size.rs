@@ -61,13 +61,16 @@ mod tests {
         let manifest =
             |path: &str, name: &str| File::new(path, &format!("[package]\nname = \"{name}\"\n"));
         let files = [
-            manifest("node/Cargo.toml", "node"),
-            File::new("node/src/a.rs", &"\n".repeat(CRATE_LINES_MAX)),
-            manifest("node/server/Cargo.toml", "server"),
-            File::new("node/server/src/a.rs", &"\n".repeat(SERVER_LINES_MAX + 1)),
+            manifest("node/platform/Cargo.toml", "node"),
+            File::new("node/platform/src/a.rs", &"\n".repeat(CRATE_LINES_MAX)),
+            manifest("node/core/server/Cargo.toml", "server"),
+            File::new("node/core/server/src/a.rs", &"\n".repeat(SERVER_LINES_MAX + 1)),
         ];
         let faults: Vec<_> = long_crates(&files).iter().map(ToString::to_string).collect();
-        assert_eq!(faults, ["node/server/Cargo.toml:1: 3001 lines, at most 3000 (crate-lines)"]);
+        assert_eq!(
+            faults,
+            ["node/core/server/Cargo.toml:1: 3001 lines, at most 3000 (crate-lines)"]
+        );
     }
 
     #[test]

@@ -25,7 +25,7 @@ mod tests {
             ("node/tests/a.rs", "sleep(Duration::from_secs(1))", 1),
             ("node/tests/a.rs", "thread::sleep(std::time::Duration::from_secs(1))", 1),
             ("node/tests/a.rs", "sleep(BODY_DELAY)", 0),
-            ("node/src/a.rs", "sleep(Duration::from_secs(1))", 0),
+            ("node/platform/src/a.rs", "sleep(Duration::from_secs(1))", 0),
         ] {
             assert_eq!(fixed_sleeps(&File::new(path, text)).len(), expected, "{path}: {text}");
         }

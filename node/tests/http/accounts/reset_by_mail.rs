@@ -32,7 +32,7 @@ struct Site {
 impl Site {
     /// None where there is no mail server.
     async fn start() -> Option<Self> {
-        let script = "workers/senders/tests/channels/clients/mail_server.py";
+        let script = "plugins/social/senders/tests/channels/clients/mail_server.py";
         let mut command = Command::new(tool("ROOST_TEST_SENDERS_PYTHON")?);
         command.arg(format!("{ROOT}/node/{script}"));
         command.kill_on_drop(true).stdin(Stdio::piped()).stdout(Stdio::piped());

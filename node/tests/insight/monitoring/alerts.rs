@@ -168,7 +168,7 @@ async fn a_replaced_receiver_and_a_higher_severity_are_told() {
 async fn alerts_are_sent_by_mail_and_push() {
     let Some(python) = tool("ROOST_TEST_SENDERS_PYTHON") else { return };
     let mut relay = Command::new(python);
-    relay.arg(format!("{ROOT}/node/workers/senders/tests/channels/clients/mail_server.py"));
+    relay.arg(format!("{ROOT}/node/plugins/social/senders/tests/channels/clients/mail_server.py"));
     let mut relay =
         relay.kill_on_drop(true).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut mails = BufReader::new(relay.stdout.take().unwrap()).lines();

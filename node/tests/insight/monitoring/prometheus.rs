@@ -14,7 +14,7 @@ const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tools/deploy/mon
 
 const HEAD: &str = "\
 # The built-in alerting rules of roost, for Prometheus 2.42 or later and a scrape job with the name roost.
-# Generated from node/workers/monitoring/src/built_in.toml; see docs/alerts.md.
+# Generated from node/plugins/observability/monitoring/src/built_in.toml; see docs/alerts.md.
 groups:
   - name: roost
     rules:

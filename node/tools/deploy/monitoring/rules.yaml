@@ -1,5 +1,5 @@
 # The built-in alerting rules of roost, for Prometheus 2.42 or later and a scrape job with the name roost.
-# Generated from node/workers/monitoring/src/built_in.toml; see docs/alerts.md.
+# Generated from node/plugins/observability/monitoring/src/built_in.toml; see docs/alerts.md.
 groups:
   - name: roost
     rules:

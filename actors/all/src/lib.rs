@@ -1,0 +1,30 @@
+//! All services of roost, gathered from the crates beside this one. They see the entity model and nothing else.
+//!
+//! A service is a folder in the `src` of one of these crates: a contract (`api`), one file per entity, one per operation
+//! that needs more than one command or query, and a [`Service`](entity::Service) that names what a node takes of it.
+//! Services use each other's `api` only. [`exports`] is here because it reads services of every crate.
+//!
+//! **A service is registered in two lists**: in the `services.rs` of its crate, unless that is `base`, and in that of this crate.
+
+pub mod exports;
+mod services;
+
+pub use ::base::*;
+pub use ::chat::*;
+pub use ::crawler::*;
+pub use ::drive::*;
+pub use ::files::*;
+pub use ::keys::*;
+pub use ::links::*;
+pub use ::lists::*;
+pub use ::moderation::*;
+pub use ::recommend::*;
+pub use ::search::*;
+pub use ::social::*;
+pub use ::trends::*;
+pub use ::upstreams::*;
+pub use ::warehouse::*;
+
+pub use services::services;
+#[cfg(feature = "simulated")]
+pub use services::workloads;
