@@ -2,6 +2,7 @@
 import { place } from './address';
 import { connection } from './api/client';
 import { unreadInChat } from './chat/conversations';
+import { TrendingTags } from './discovery/TrendingTags';
 import { useIsModerator } from './moderation/SiteLinks';
 import { unseen } from './notifications/unread';
 import { Looks } from './pages/Settings';
@@ -9,7 +10,6 @@ import { Perched } from './parts/Bird';
 import { Icon, type IconName } from './parts/Icon';
 import { Suggested } from './people/Suggested';
 import { ComposeButton } from './posts/Compose';
-import { TrendingTags } from './posts/TrendingTags';
 import { siteName } from './siteName';
 import { me } from './state';
 import { texts } from './texts';

@@ -15,8 +15,8 @@ const { addressOf, sourcesOf } = await load('pictures/address.ts');
 const { decode } = await load('pictures/blurhash.ts');
 const { clock, positionFor, previewAt } = await load('videos/time.ts');
 const { commandOf, speedAfter } = await load('videos/keys.ts');
-const { rowsOf, runningTasks } = await load('pages/console/tasks.ts');
-const { trafficOf } = await load('pages/console/gateway/traffic.ts');
+const { rowsOf, runningTasks } = await load('console/tasks.ts');
+const { trafficOf } = await load('console/gateway/traffic.ts');
 const { endsSoon, movedTo } = await load('videos/address.ts');
 const { labelOf, marksOf } = await load('posts/markup.ts');
 const { contained, isolated } = await load('userText.ts');
@@ -383,7 +383,7 @@ test('a preview decodes text, also if it is cut, and no binary file', () => {
 });
 
 test('a value passes a form of the console unchanged', async () => {
-  const { parse, print } = await load('pages/console/forms/shape.ts');
+  const { parse, print } = await load('console/forms/shape.ts');
   const list = { kind: 'json', isList: true };
   const values = [
     'pro',

@@ -1,9 +1,9 @@
 import { useSignal } from '@preact/signals';
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { draft } from '../drafts';
-import { useLoaded } from '../pages/useLoaded';
 import { isImeKey } from '../parts/ime';
 import { Problem } from '../parts/Problem';
+import { useLoaded } from '../parts/useLoaded';
 import { texts as common, language } from '../texts';
 import { type Emoji, type Group, search } from './search';
 import '../style/emoji.css';

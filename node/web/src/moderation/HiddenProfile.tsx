@@ -1,9 +1,9 @@
 import { Refusal } from 'roost-sdk';
 import { call } from '../api/client';
 import { NotFound } from '../pages/NotFound';
-import { useLoaded } from '../pages/useLoaded';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
+import { useLoaded } from '../parts/useLoaded';
 import { me } from '../state';
 import { date, dateAndTime } from '../texts';
 import { useTitle } from '../title';

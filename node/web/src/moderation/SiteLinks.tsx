@@ -1,6 +1,6 @@
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
 import { Icon } from '../parts/Icon';
+import { useLoaded } from '../parts/useLoaded';
 import { me } from '../state';
 import { texts } from '../texts';
 

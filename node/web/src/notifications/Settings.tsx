@@ -1,15 +1,15 @@
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
 import { Toast } from '../parts/Toast';
+import { useLoaded } from '../parts/useLoaded';
 import { useTitle } from '../title';
 import { Categories } from './Categories';
 import { usePreferences } from './preferences';
 import { Targets } from './Targets';
+import { texts } from './texts';
 import { Device } from './ThisDevice';
 import { Times } from './Times';
-import { texts } from './texts';
 
 /** What the user hears of, where, and when. */
 export const NotificationSettings = () => {

@@ -1,5 +1,5 @@
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
+import { useLoaded } from '../parts/useLoaded';
 
 /** Which mails the site sends, or null while that is read. If it cannot be read, all are offered. */
 export function useMailSupport() {

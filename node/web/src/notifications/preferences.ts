@@ -1,7 +1,7 @@
 // The user's preferences: saved after each change, the latest last.
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
+import { useLoaded } from '../parts/useLoaded';
 import { useWork } from '../parts/work';
 import { language } from '../texts';
 import type { Preferences } from './types';

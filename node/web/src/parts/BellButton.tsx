@@ -1,9 +1,9 @@
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
 import { me } from '../state';
 import { texts } from '../texts';
 import { Icon } from './Icon';
 import { Problem } from './Problem';
+import { useLoaded } from './useLoaded';
 import { useWork } from './work';
 
 const readAuthors = () => call('get', '/v2/me/notifications/authors');

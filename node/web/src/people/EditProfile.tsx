@@ -1,9 +1,9 @@
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
+import { useLoaded } from '../parts/useLoaded';
 import { useWork } from '../parts/work';
 import { me } from '../state';
 import { texts as common } from '../texts';

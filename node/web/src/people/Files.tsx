@@ -1,7 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
 import { Empty } from '../parts/Empty';
 import { leaveRow } from '../parts/focus';
 import { Ghosts } from '../parts/Ghosts';
@@ -9,6 +8,7 @@ import { Icon } from '../parts/Icon';
 import { LongList } from '../parts/LongList';
 import { Problem } from '../parts/Problem';
 import { Sure } from '../parts/Sure';
+import { useLoaded } from '../parts/useLoaded';
 import { addressOf } from '../pictures/address';
 import { type FileView, processed } from '../pictures/upload';
 import { size } from '../texts';

@@ -1,11 +1,11 @@
 import { useSignal } from '@preact/signals';
+import { AddToList } from '../discovery/lists/AddToList';
 import { report } from '../moderation/report';
 import { Menu, type MenuItem } from '../parts/Menu';
 import { Sure } from '../parts/Sure';
 import { Toast } from '../parts/Toast';
 import { useAttempts } from '../parts/work';
 import { texts as common } from '../texts';
-import { AddToList } from './lists/AddToList';
 import { block, mute, readRelation, relationOf, removeFollower } from './relation';
 import { texts } from './texts';
 

@@ -1,11 +1,11 @@
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
 import { Choice } from '../parts/Choice';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { Toast } from '../parts/Toast';
+import { useLoaded } from '../parts/useLoaded';
 import { useAttempts } from '../parts/work';
 import { forgetLists } from '../posts/lists';
 import { me } from '../state';

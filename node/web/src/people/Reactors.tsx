@@ -1,9 +1,9 @@
 import { Refusal } from 'roost-sdk';
 import { NotFound } from '../pages/NotFound';
-import { useLoaded } from '../pages/useLoaded';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
+import { useLoaded } from '../parts/useLoaded';
 import { addressOf, authorOf } from '../posts/address';
 import { texts as common } from '../texts';
 import { useTitle } from '../title';

@@ -1,14 +1,14 @@
 import { Refusal } from 'roost-sdk';
 import { call } from '../api/client';
 import { NotFound } from '../pages/NotFound';
-import { useLoaded } from '../pages/useLoaded';
 import { Empty } from '../parts/Empty';
-import { FollowButton } from '../parts/FollowButton';
 import { leaveRow } from '../parts/focus';
+import { FollowButton } from '../parts/FollowButton';
 import { Ghosts } from '../parts/Ghosts';
 import { Name } from '../parts/Name';
 import { PersonRow } from '../parts/Person';
 import { Problem } from '../parts/Problem';
+import { useLoaded } from '../parts/useLoaded';
 import { me } from '../state';
 import { useTitle } from '../title';
 import { PeopleList } from './People';

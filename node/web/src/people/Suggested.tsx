@@ -1,5 +1,5 @@
+import { isDismissed, useRecommended, Why } from '../discovery/Recommended';
 import { Person } from '../parts/Person';
-import { isDismissed, useRecommended, Why } from '../posts/Recommended';
 import { texts } from '../texts';
 
 /** People to follow. A row stays after a click on Follow, so that the others do not move. Without any, it shows nothing. */

@@ -1,10 +1,10 @@
 import { useSignal } from '@preact/signals';
 import type { Post } from 'roost-sdk';
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
 import { Dialog } from '../parts/Dialog';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
+import { useLoaded } from '../parts/useLoaded';
 import { dateAndTime, texts } from '../texts';
 import { Text } from './Text';
 

@@ -2,8 +2,8 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
 import { CurrentPassword } from '../parts/fields';
+import { useLoaded } from '../parts/useLoaded';
 import { me } from '../state';
 import { useLacksPassword } from './password';
 import { ProviderButton, useProviders } from './providers';

@@ -1,8 +1,8 @@
 import { useEffect, useState } from 'preact/hooks';
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
 import { Problem } from '../parts/Problem';
 import { Sure } from '../parts/Sure';
+import { useLoaded } from '../parts/useLoaded';
 import { ConfirmButtons, temporaryPassword } from './AccountPassword';
 import { useLacksPassword } from './password';
 import { linkError, ProviderButton, useProviders } from './providers';

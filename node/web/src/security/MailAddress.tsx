@@ -1,8 +1,8 @@
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
 import { introduce } from '../notifications/preferences';
-import { useLoaded } from '../pages/useLoaded';
 import { Problem } from '../parts/Problem';
+import { useLoaded } from '../parts/useLoaded';
 import { AccountPassword, temporaryPassword, useOpenForm } from './AccountPassword';
 import { CodeField, Form } from './fields';
 import { useLacksPassword } from './password';

@@ -1,9 +1,9 @@
 import { useSignal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
 import { CopyButton } from '../parts/CopyButton';
 import { Problem } from '../parts/Problem';
+import { useLoaded } from '../parts/useLoaded';
 import { AccountPassword, useOpenForm } from './AccountPassword';
 import { CodeField, Form } from './fields';
 import { texts } from './texts';

@@ -1,6 +1,6 @@
 // Whether the account has a password. One that a provider's log-in has made has none.
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
+import { useLoaded } from '../parts/useLoaded';
 
 export const usePasswordStatus = () => useLoaded('password status', () => call('get', '/v2/me/password'));
 

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { go } from '../address';
 import { call } from '../api/client';
-import { useLoaded } from '../pages/useLoaded';
+import { useLoaded } from '../parts/useLoaded';
 import { texts } from '../texts';
 
 /** Whether this tab has returned from a provider with an identity that no account has. A log-in or registration links it. */
