@@ -13,16 +13,16 @@ pub use ::base::*;
 pub use ::chat::*;
 pub use ::crawler::*;
 pub use ::drive::*;
+pub use ::edge::*;
 pub use ::files::*;
-pub use ::keys::*;
 pub use ::links::*;
 pub use ::lists::*;
 pub use ::moderation::*;
 pub use ::recommend::*;
 pub use ::search::*;
 pub use ::social::*;
+pub use ::stores::*;
 pub use ::trends::*;
-pub use ::upstreams::*;
 pub use ::warehouse::*;
 
 pub use services::services;

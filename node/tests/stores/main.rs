@@ -1,6 +1,6 @@
 //! Key-value stores on one node.
 //!
-//! Covers: `keys`, `lua`, `rdb`, `redis`, `resp`, `store-transfer`.
+//! Covers: `lua`, `rdb`, `redis`, `resp`, `store-transfer`, `stores`.
 //!
 //! - `entries`: keys, transactions and leases over HTTP
 //! - `bad_input`, `long`, `ordering`, `pipelines`, `scripts`, `sharded`, `volatile`: the port

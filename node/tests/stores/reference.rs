@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use keys::stores::commands::dispatch::{BLOCKS, Command, GROWS, NO_SCRIPT, WRITES};
-use keys::stores::commands::table::COMMANDS;
+use stores::stores::commands::dispatch::{BLOCKS, Command, GROWS, NO_SCRIPT, WRITES};
+use stores::stores::commands::table::COMMANDS;
 use testkit::{ROOT, variable};
 
 /// The table is the end of its page.

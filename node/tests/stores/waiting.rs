@@ -6,10 +6,10 @@ use cluster::limits::SENDER_WINDOW;
 use entity::Id;
 use futures::FutureExt;
 use futures::future::join_all;
-use keys::stores::api::{CountReads, PartitionId};
 use rig::stores::Site;
 use runtime::calls::call;
 use serde_json::json;
+use stores::stores::api::{CountReads, PartitionId};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn waiting_commands_of_a_client_that_has_timed_out_do_not_run() {

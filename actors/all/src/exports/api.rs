@@ -5,6 +5,7 @@ use base::custom::Custom;
 use base::page::PageLimit;
 use chat::chat::api::{ChatMessage, ConversationId};
 use drive::drive::api::DriveEntry;
+use edge::identities::api::LinkedIdentity;
 use entity::{Time, data};
 use files::media::api::FileView;
 use files::objects::api::{BucketView, ListedObject};
@@ -19,7 +20,6 @@ use social::notifications::api::SetPreferences;
 use social::polls::api::{PollId, PollView};
 use social::posts::api::{PostRef, PostView};
 use social::reactions::api::Reaction;
-use upstreams::identities::api::LinkedIdentity;
 
 /// Most items of one page.
 pub const ITEMS_MAX: PageLimit = PageLimit::MAX;

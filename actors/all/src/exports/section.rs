@@ -7,6 +7,7 @@ use chat::chat::api::{
     find_messages, listed_conversations, read_details,
 };
 use drive::drive::api::{DriveId, EntryId, EntryPage, PageEntries};
+use edge::identities::api::{IdentityOwnerId, ListIdentities};
 use entity::{Id, Operating, Stop, data};
 use files::media::api::{FileId, LibraryId, ListFiles};
 use links::links::api::{LinkOwnerId, ListLinks, ReadLink};
@@ -22,7 +23,6 @@ use social::polls::api::{
 };
 use social::posts::api::{AuthorId, ExportPosts, FindFollowers, PostId};
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
-use upstreams::identities::api::{IdentityOwnerId, ListIdentities};
 
 use crate::exports::api::{
     ExportItem, GivenReaction, OpenedPoll, OwnConversation, OwnFollower, OwnList, OwnMessage,

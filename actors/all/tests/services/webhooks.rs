@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use base::accounts::api::UserId;
 use base::erasure::{Erasure, TextSource, deleted_by};
-use entity::{Id, Setting};
-use upstreams::webhooks::api::{
+use edge::webhooks::api::{
     AddPayloads, ErasePayloads, ListPayloadSources, ReadPayload, RemovePayloads, WebhookPayload,
 };
+use entity::{Id, Setting};
 
 use crate::world::World;
 

@@ -39,7 +39,7 @@ const RETRIES_END_AFTER: Duration = Duration::from_hours(25);
 /// Adds the erasure of deleted accounts and texts from event logs, logs of webhooks, calls of functions and dead letters.
 pub fn plugin() -> Plugin {
     let service = Service::new("erasure").needs("jobs").on::<AccountClosed, Enqueue>(jobs);
-    Plugin::new("erasure").services(upstreams::services()).services([service]).part::<ErasurePart>()
+    Plugin::new("erasure").services(edge::services()).services([service]).part::<ErasurePart>()
 }
 
 /// The first job starts at once. The second finds what the last requests of the account have written, and the third the

@@ -11,15 +11,15 @@ use bytes::Bytes;
 use cluster::events::{EraseEvents, ReadEvents};
 use cluster::operator::{DeadLetterView, Discard, ListDeadLetters};
 use cluster::slots::ShardId;
+use edge::functions::api::{FORGET_CALLS, calls_queue};
+use edge::upstreams::api::CatalogId;
+use edge::webhooks::api::{ErasePayloads, ListPayloadSources, ListWebhooks, RemovePayloads};
 use entity::kind::APPLICATION_TAGS;
 use entity::{Id, Problem, ProblemClass, Time};
 use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
 use serde_json::Value;
 use social::notifications::api::{Channel, Delivery, Line};
-use upstreams::functions::api::{FORGET_CALLS, calls_queue};
-use upstreams::upstreams::api::CatalogId;
-use upstreams::webhooks::api::{ErasePayloads, ListPayloadSources, ListWebhooks, RemovePayloads};
 
 /// How the names of the events end that stay: consumers need them to remove their own copies.
 const REMOVALS: [&str; 7] =

@@ -15,7 +15,7 @@ use files::objects::api::is_service_bucket;
 use gateway::action::{Action, Nothing};
 use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::INVALID_INPUT;
-use keys::stores::api::StoreName;
+use stores::stores::api::StoreName;
 use tasks::Shared;
 
 use crate::extract::{Extract, scratch_failed};

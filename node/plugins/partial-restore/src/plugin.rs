@@ -9,7 +9,7 @@ pub fn plugin() -> Plugin {
         .with(blob_maintenance::plugin())
         .after("backup")
         .with(key_migration::plugin())
-        .services(keys::services())
+        .services(stores::services())
         .part::<crate::PartialRestore>()
         .verbs("backups", RestoreVerb::run)
 }

@@ -6,13 +6,13 @@ use backup::{Progress, SOURCE_UNKNOWN};
 use blobs::ObjectClient;
 use entity::{Id, Key, Problem};
 use futures::{TryStreamExt, stream};
-use keys::stores::api::{
+use runtime::calls::address;
+use runtime::client::Client;
+use stores::stores::api::{
     Binary, CATALOG, Catalogs, Coordinators, Finish, ImportPartition, ImportStore, PartitionId,
     Partitions, StoreImportStep, StoreName,
 };
-use keys::stores::{Prepared, Stores, Transactions, coordinator_of};
-use runtime::calls::address;
-use runtime::client::Client;
+use stores::stores::{Prepared, Stores, Transactions, coordinator_of};
 
 use crate::extract::{Extract, count, damaged};
 use crate::lease::{BATCH_BYTES, LEASE_SECONDS, leased, send};

@@ -2,7 +2,7 @@
 //! of its own, so a slow network does not make a long value impossible.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use keys::stores::api::{Binary, Blob, PartitionId, ReadChunk, Stage};
+use stores::stores::api::{Binary, Blob, PartitionId, ReadChunk, Stage};
 use tokio::time::{Instant, sleep};
 
 use crate::errors::{Error, OUTCOME_UNKNOWN, TRY_AGAIN};

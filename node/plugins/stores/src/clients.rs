@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use keys::stores::commands::dispatch::{shown, subcommand_error};
 use resp::number::parse_integer;
 use resp::{Protocol, Reply};
+use stores::stores::commands::dispatch::{shown, subcommand_error};
 use tokio::time::Instant;
 
 use crate::connection::Connection;

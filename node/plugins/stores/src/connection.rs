@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use gateway::limiter::Visitor;
 use gateway::own_port::Accepted;
-use keys::stores::api::Mode;
-use keys::stores::commands::dispatch::{BLOCKS, Command};
 use resp::request::{Call, ProtocolError, Request};
 use resp::{Protocol, Reply};
+use stores::stores::api::Mode;
+use stores::stores::commands::dispatch::{BLOCKS, Command};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::clients::Client;

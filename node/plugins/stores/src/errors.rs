@@ -4,8 +4,8 @@ use std::io;
 
 use entity::{Problem, Setting};
 use gateway::problem::Effect;
-use keys::stores::api::{BatchError, CommandMemoryMib, Limit, STEPS_MAX};
-use keys::stores::commands::dispatch::OUT_OF_MEMORY;
+use stores::stores::api::{BatchError, CommandMemoryMib, Limit, STEPS_MAX};
+use stores::stores::commands::dispatch::OUT_OF_MEMORY;
 
 /// The text of an error reply, with its code.
 pub(crate) type Error = String;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use entity::{Data, Id, Offset};
-use keys::stores::Messages;
-use keys::stores::api::{Audience, Binary, LISTENER_TTL, Listen, PartitionId, Published, Topic};
-use keys::stores::commands::glob;
 use runtime::follow::Event;
+use stores::stores::Messages;
+use stores::stores::api::{Audience, Binary, LISTENER_TTL, Listen, PartitionId, Published, Topic};
+use stores::stores::commands::glob;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout_at};
 

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use keys::stores::api::ReadUsage;
-use keys::stores::commands::dispatch::{
-    BLOCKS, Command, GROWS, Keys, NO_SCRIPT, WRITES, subcommand_error,
-};
-use keys::stores::commands::info::Info;
-use keys::stores::commands::{glob, table};
 use resp::Reply;
 use resp::number::parse_integer;
+use stores::stores::api::ReadUsage;
+use stores::stores::commands::dispatch::{
+    BLOCKS, Command, GROWS, Keys, NO_SCRIPT, WRITES, subcommand_error,
+};
+use stores::stores::commands::info::Info;
+use stores::stores::commands::{glob, table};
 use tokio::time::Instant;
 
 use crate::connection::Connection;

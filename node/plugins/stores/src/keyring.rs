@@ -2,7 +2,7 @@
 
 use entity::permission::narrowed;
 use gateway::keys::ScopeForm;
-use keys::stores::api::{STORES_SCOPE, StoreName};
+use stores::stores::api::{STORES_SCOPE, StoreName};
 
 pub(crate) const FORM: ScopeForm =
     ScopeForm { name: "stores:STORE[:read]", fits: |it| store_of(it).is_some(), signs: false };

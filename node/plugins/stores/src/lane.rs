@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use entity::{Data, Problem};
 use gateway::problem::Effect;
-use keys::stores::Signals;
-use keys::stores::api::{
-    Batch, BatchError, Blob, Blocked, Limit, Mode, Outcome, PartitionId, REPLY_BYTES_MAX, Ran,
-    Read, Ready, Run, RunFreeing, Signal, Store, Unit,
-};
 use resp::request::{Call, split_call};
 use resp::{Protocol, Reply};
 use runtime::follow::Event;
+use stores::stores::Signals;
+use stores::stores::api::{
+    Batch, BatchError, Blob, Blocked, Limit, Mode, Outcome, PartitionId, REPLY_BYTES_MAX, Ran,
+    Read, Ready, Run, RunFreeing, Signal, Store, Unit,
+};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
 

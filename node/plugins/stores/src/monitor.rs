@@ -4,8 +4,8 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 
-use keys::stores::commands::dispatch::Command;
 use resp::Reply;
+use stores::stores::commands::dispatch::Command;
 use tasks::Shared;
 use tokio::sync::Notify;
 

@@ -5,10 +5,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use keys::stores::api::{
+use stores::stores::api::{
     EventClasses, KeyObservers, ObserveKeys, PartitionId, ReadKeyObservers, Topic,
 };
-use keys::stores::commands::info::Info;
+use stores::stores::commands::info::Info;
 use tasks::Shared;
 use tokio::time::{Instant, sleep};
 

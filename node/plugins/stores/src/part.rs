@@ -12,9 +12,9 @@ use gateway::Gateway;
 use gateway::action::Action;
 use gateway::own_port::Port;
 use gateway::part::{Mount, OpenError, Part};
-use keys::stores::api::{STORES_SCOPE, StoreName};
 use prometheus::{IntCounter, IntGauge};
 use serde::Deserialize;
+use stores::stores::api::{STORES_SCOPE, StoreName};
 use tasks::Shared;
 use tokio::time::Instant;
 

@@ -8,10 +8,10 @@ use std::time::Duration;
 use futures::FutureExt;
 use gateway::admission::Pass;
 use gateway::limiter::Scope;
-use keys::stores::api::{Blob, INLINE_BYTES_MAX, Mode, Outcome, PartitionId, Unit};
-use keys::stores::commands::dispatch::{Command, NO_SCRIPT};
 use resp::request::Call;
 use resp::{Protocol, Reply};
+use stores::stores::api::{Blob, INLINE_BYTES_MAX, Mode, Outcome, PartitionId, Unit};
+use stores::stores::commands::dispatch::{Command, NO_SCRIPT};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 

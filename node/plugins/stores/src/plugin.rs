@@ -2,7 +2,7 @@
 
 use cluster::limits::IDEMPOTENCY_KEY_TTL;
 use gateway::Plugin;
-use keys::stores::api::{CommandMemoryMib, DECISION_TTL};
+use stores::stores::api::{CommandMemoryMib, DECISION_TTL};
 
 use crate::cli::Stores;
 
@@ -14,7 +14,7 @@ pub fn plugin() -> Plugin {
     let about = "Shows and manages key-value stores and their access keys; imports and exports.";
     Plugin::new("redis")
         .with(key_migration::plugin())
-        .services(keys::services())
+        .services(stores::services())
         .configure(|config, _, settings| {
             CommandMemoryMib::fit_budget(config.memory_mib.unwrap_or(u64::MAX), settings);
             Ok(())

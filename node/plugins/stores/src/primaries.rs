@@ -6,10 +6,10 @@ use std::iter::once;
 use std::ops::Range;
 
 use entity::{Address, Key, Kind};
-use keys::stores::api::{Partitions, SLOTS, slot_of};
-use keys::stores::commands::dispatch::subcommand_error;
-use keys::stores::commands::slots::NO_CLUSTER;
 use resp::Reply;
+use stores::stores::api::{Partitions, SLOTS, slot_of};
+use stores::stores::commands::dispatch::subcommand_error;
+use stores::stores::commands::slots::NO_CLUSTER;
 
 use crate::connection::Connection;
 use crate::errors::{Error, Failure, TRY_AGAIN};

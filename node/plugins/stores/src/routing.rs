@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use keys::stores::api::{Mode, Outcome, PartitionId, slot_of};
-use keys::stores::commands::dispatch::{ALL_PARTITIONS, CHANNELS, Command};
-use keys::stores::commands::{scan, slots};
 use resp::Reply;
 use resp::number::parse_integer;
 use resp::reply::write_array_head;
 use resp::request::Call;
+use stores::stores::api::{Mode, Outcome, PartitionId, slot_of};
+use stores::stores::commands::dispatch::{ALL_PARTITIONS, CHANNELS, Command};
+use stores::stores::commands::{scan, slots};
 
 use crate::connection::Connection;
 use crate::errors::{Error, Failure, OUTCOME_UNKNOWN};

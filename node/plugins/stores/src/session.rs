@@ -6,11 +6,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use entity::{Id, Operating, Stop};
 use gateway::keys::{ApiKey, is_key};
 use gateway::limiter::Scope;
-use keys::stores::api::{AddStore, AddStoreError, CATALOG, STORE_DATA, Store, StoreName};
-use keys::stores::commands::dispatch::{Command, NO_PERMISSION, arity_error, database, shown};
-use keys::stores::commands::info::{VERSION, mode};
 use resp::number::parse_integer;
 use resp::{Protocol, Reply};
+use stores::stores::api::{AddStore, AddStoreError, CATALOG, STORE_DATA, Store, StoreName};
+use stores::stores::commands::dispatch::{Command, NO_PERMISSION, arity_error, database, shown};
+use stores::stores::commands::info::{VERSION, mode};
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use keys::stores::api::{Budget, DATABASES};
-use keys::stores::commands::dispatch::{shown, subcommand_error};
-use keys::stores::commands::glob;
-use keys::stores::commands::info::eviction_policy;
 use resp::Reply;
 use resp::number::parse_integer;
 use resp::request::ARGUMENT_BYTES_MAX;
+use stores::stores::api::{Budget, DATABASES};
+use stores::stores::commands::dispatch::{shown, subcommand_error};
+use stores::stores::commands::glob;
+use stores::stores::commands::info::eviction_policy;
 
 use crate::connection::Connection;
 use crate::errors::Error;

@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::Relaxed;
 
-use keys::stores::api::Unit;
-use keys::stores::commands::dispatch::{Command, NO_PERMISSION, subcommand_error};
-use keys::stores::commands::table;
 use resp::Reply;
 use resp::number::parse_integer;
 use resp::request::split_call;
+use stores::stores::api::Unit;
+use stores::stores::commands::dispatch::{Command, NO_PERMISSION, subcommand_error};
+use stores::stores::commands::table;
 use tasks::Shared;
 use tokio::time::Instant;
 

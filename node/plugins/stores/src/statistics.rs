@@ -10,10 +10,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use entity::Id;
-use keys::stores::api::{INLINE_BYTES_MAX, Outcome, STORES_MAX};
-use keys::stores::commands::dispatch::Command;
-use keys::stores::commands::info::Info;
-use keys::stores::commands::table::{self, COMMANDS};
+use stores::stores::api::{INLINE_BYTES_MAX, Outcome, STORES_MAX};
+use stores::stores::commands::dispatch::Command;
+use stores::stores::commands::info::Info;
+use stores::stores::commands::table::{self, COMMANDS};
 use tasks::Shared;
 
 use crate::connection::Connection;

@@ -6,8 +6,8 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use keys::stores::api::{Audience, Binary, TOPIC_BYTES_MAX, Topic};
 use resp::{Protocol, Reply};
+use stores::stores::api::{Audience, Binary, TOPIC_BYTES_MAX, Topic};
 use tokio::sync::mpsc;
 
 use crate::connection::Connection;

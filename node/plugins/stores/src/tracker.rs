@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use entity::Data;
-use keys::stores::Invalidations;
-use keys::stores::api::{
+use runtime::follow::Event;
+use stores::stores::Invalidations;
+use stores::stores::api::{
     Binary, Invalidated, LISTENER_TTL, ObserveKeys, PartitionId, TrackingLease,
 };
-use keys::stores::commands::info::Info;
-use runtime::follow::Event;
+use stores::stores::commands::info::Info;
 use tasks::Shared;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};

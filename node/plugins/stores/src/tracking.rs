@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use keys::stores::api::{Binary, PartitionId, TOPIC_BYTES_MAX};
-use keys::stores::commands::dispatch::{BLOCKS, Command, WRITES, arity_error, shown};
 use resp::number::parse_integer;
 use resp::{Protocol, Reply};
+use stores::stores::api::{Binary, PartitionId, TOPIC_BYTES_MAX};
+use stores::stores::commands::dispatch::{BLOCKS, Command, WRITES, arity_error, shown};
 
 use crate::connection::Connection;
 use crate::errors::{Error, Failure, TRY_AGAIN};

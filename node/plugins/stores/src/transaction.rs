@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use keys::stores::api::{Blob, Limit, Mode, Outcome, WATCHED_MAX};
-use keys::stores::commands::dispatch::{ALL_PARTITIONS, Command, database};
 use resp::Reply;
 use resp::request::{CALL_BYTES_MAX, Call};
+use stores::stores::api::{Blob, Limit, Mode, Outcome, WATCHED_MAX};
+use stores::stores::commands::dispatch::{ALL_PARTITIONS, Command, database};
 
 use crate::connection::Connection;
 use crate::errors::{self, Failure, OUTCOME_UNKNOWN};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use keys::stores::api::Signal;
+use stores::stores::api::Signal;
 use tokio::time::Instant;
 
 use crate::lane::Job;

@@ -1,7 +1,7 @@
 //! Work: a unit on its way to a partition. Consecutive calls of one command in a pipeline share a unit, so that they are
 //! queued, encoded and answered together.
 
-use keys::stores::api::{Blob, Mode, Unit};
+use stores::stores::api::{Blob, Mode, Unit};
 
 use crate::errors::Error;
 use crate::statistics::Trace;

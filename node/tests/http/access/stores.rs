@@ -1,6 +1,6 @@
 //! Operators manage stores; a key opens those of its scopes, and nothing once it is revoked.
 //!
-//! Covers: `keys`, `redis`, `stores`.
+//! Covers: `redis`, `stores`.
 
 use rig::ask;
 use rig::stores::{CLOSED, Site};

@@ -1,6 +1,6 @@
 //! The drive over HTTP, `WebDAV` and `roost sync`.
 //!
-//! Covers: `drive-part`, `objects`, `sync`.
+//! Covers: `drive-plugin`, `objects`, `sync`.
 
 mod device;
 mod downloads;

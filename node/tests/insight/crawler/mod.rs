@@ -1,6 +1,6 @@
 //! The crawler of a whole node, on real sites and on hostile ones.
 //!
-//! Covers: `crawler-part`, `crawls`, `previews`, `web-pages`.
+//! Covers: `crawler-plugin`, `crawls`, `previews`, `web-pages`.
 
 mod canonical;
 mod content;

@@ -1,11 +1,11 @@
 //! Unit tests of the service `flags`.
 
 mod evaluation {
+    use edge::flags::api::{EvaluationContext, FlagError, Operand, Reason, SetFlag};
+    use edge::flags::targeting;
+    use edge::json::AnyJson;
+    use edge::upstreams::api::CatalogId;
     use serde_json::{from_value, json};
-    use upstreams::flags::api::{EvaluationContext, FlagError, Operand, Reason, SetFlag};
-    use upstreams::flags::targeting;
-    use upstreams::json::AnyJson;
-    use upstreams::upstreams::api::CatalogId;
 
     use crate::world::World;
 

@@ -1,7 +1,7 @@
 //! Unit tests of the service `functions`.
 
 mod definition {
-    use upstreams::functions::api::FunctionSettings;
+    use edge::functions::api::FunctionSettings;
 
     #[test]
     fn hosts_are_allowed_by_name_or_by_their_end() {

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use entity::transaction::{Effects, Order, Range, Read, Scope, State, Transaction};
 use entity::{Caller, Context, Data, Durability, Id, Key, Release, Table, Time};
-use keys::stores::api::PartitionId;
-use keys::stores::partition::rows::{ID_BYTES, Part, mix};
-use keys::stores::partition::tx::{ROW_BYTES, Tx};
-use keys::stores::{Element, Elements, Partition};
 use resp::Reply;
+use stores::stores::api::PartitionId;
+use stores::stores::partition::rows::{ID_BYTES, Part, mix};
+use stores::stores::partition::tx::{ROW_BYTES, Tx};
+use stores::stores::{Element, Elements, Partition};
 
 /// A partition in memory, which is swept only on demand.
 struct World {
@@ -43,7 +43,7 @@ impl State for World {
 
 impl World {
     fn new() -> Self {
-        let registry = entity::service::registry(&[keys::stores::service()]);
+        let registry = entity::service::registry(&[stores::stores::service()]);
         let (head, rows, read) = Default::default();
         Self { registry, head, rows, read, written: 0, draws: 0 }
     }

@@ -1,9 +1,9 @@
 //! Unit tests of the service `stores`.
 
 mod blob {
-    use keys::stores::api::{Binary, Blob, CHUNK_BYTES_MAX, INLINE_BYTES_MAX};
-    use keys::stores::blob::ALL_ALIGNED_BYTES_MAX;
     use resp::request::{ARGUMENT_BYTES_MAX, CALL_BYTES_MAX, Call};
+    use stores::stores::api::{Binary, Blob, CHUNK_BYTES_MAX, INLINE_BYTES_MAX};
+    use stores::stores::blob::ALL_ALIGNED_BYTES_MAX;
 
     #[test]
     fn calls_come_back_from_their_chunks() {
@@ -51,7 +51,7 @@ mod blob {
 }
 
 mod glob {
-    use keys::stores::commands::glob::matches;
+    use stores::stores::commands::glob::matches;
 
     #[test]
     fn patterns_match_as_in_redis() {
@@ -82,7 +82,7 @@ mod glob {
 }
 
 mod sort {
-    use keys::stores::commands::sort::stays_in_slot;
+    use stores::stores::commands::sort::stays_in_slot;
 
     #[test]
     fn patterns_stay_in_a_slot_by_their_tag() {
@@ -95,8 +95,8 @@ mod sort {
 }
 
 mod table {
-    use keys::stores::commands::dispatch::Command;
-    use keys::stores::commands::table::{COMMANDS, find, index_of};
+    use stores::stores::commands::dispatch::Command;
+    use stores::stores::commands::table::{COMMANDS, find, index_of};
 
     #[test]
     fn commands_are_in_order() {
@@ -128,7 +128,7 @@ mod table {
 }
 
 mod counts {
-    use keys::stores::partition::counts::{Branch, decode, encode};
+    use stores::stores::partition::counts::{Branch, decode, encode};
 
     #[test]
     fn nodes_keep_their_layout() {
@@ -144,7 +144,7 @@ mod counts {
 
 mod slot {
     use entity::Id;
-    use keys::stores::api::{PartitionId, slot_of};
+    use stores::stores::api::{PartitionId, slot_of};
 
     #[test]
     fn slots_are_those_of_redis_cluster() {

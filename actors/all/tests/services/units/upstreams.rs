@@ -1,10 +1,10 @@
 //! Unit tests of the service `upstreams`.
 
 mod old_layouts {
+    use edge::upstreams::api::{SetUpstream, StoredUpstream};
+    use edge::upstreams::catalog::PreviousUpstream;
     use entity::Data;
     use serde::de::DeserializeOwned;
-    use upstreams::upstreams::api::{SetUpstream, StoredUpstream};
-    use upstreams::upstreams::catalog::PreviousUpstream;
 
     /// Checks the values of the golden bytes of a type's first layout.
     fn check_first_layout<T: Data + DeserializeOwned>(name: &str) {
@@ -40,8 +40,8 @@ mod old_layouts {
 }
 
 mod validation {
-    use upstreams::upstreams::api::SetUpstream;
-    use upstreams::upstreams::validation::{is_path, is_url};
+    use edge::upstreams::api::SetUpstream;
+    use edge::upstreams::validation::{is_path, is_url};
 
     #[test]
     fn https_compression_wildcards_and_unix_sockets_are_valid() {

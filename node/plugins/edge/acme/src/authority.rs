@@ -6,6 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::request::Failure;
+use edge::certificates::api::{
+    AcmeAccount, ForgetAcmeAccount, KeepAcmeAccount, OrderDetails, ReadOrderDetails,
+};
+use edge::upstreams::api::CatalogId;
 use entity::{Refusal, Time};
 use futures::future::BoxFuture;
 use http::header::RETRY_AFTER;
@@ -20,10 +24,6 @@ use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
 use serde_json::Value;
 use tasks::Shared;
-use upstreams::certificates::api::{
-    AcmeAccount, ForgetAcmeAccount, KeepAcmeAccount, OrderDetails, ReadOrderDetails,
-};
-use upstreams::upstreams::api::CatalogId;
 
 use crate::leaf::Leaf;
 use crate::settings::Settings;

@@ -5,6 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::stream::StreamId;
+use edge::certificates::api::{
+    CertificateCatalogs, CertificateChanges, CertificateOwner, CertifiedChain, HostKeys,
+    OrderDetails, ReadCertificateKeys,
+};
+use edge::upstreams::api::CatalogId;
 use entity::{Stream, Time};
 use gateway::certificates::{HostCertificates, Purpose, wildcard};
 use gateway::changes::{Loaded, on_change};
@@ -17,11 +22,6 @@ use rustls::pki_types::PrivateKeyDer;
 use rustls::sign::CertifiedKey;
 use tasks::Shared;
 use tokio::time::sleep;
-use upstreams::certificates::api::{
-    CertificateCatalogs, CertificateChanges, CertificateOwner, CertifiedChain, HostKeys,
-    OrderDetails, ReadCertificateKeys,
-};
-use upstreams::upstreams::api::CatalogId;
 
 use crate::authority::{Failed, answered, read_details};
 use crate::leaf::Leaf;

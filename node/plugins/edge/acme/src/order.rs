@@ -3,6 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use edge::certificates::api::{
+    CertifiedChain, HostKeys, OrderAttempt, OrderProgress, ReadCertificateKeys, ReportAttempt,
+    ReportOrder,
+};
+use edge::upstreams::api::CatalogId;
 use instant_acme::{
     AuthorizationStatus, ChallengeType, KeyAuthorization, Order, OrderStatus, RetryPolicy,
 };
@@ -12,11 +17,6 @@ use runtime::calls::{ask, call};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use tokio::time::sleep;
-use upstreams::certificates::api::{
-    CertifiedChain, HostKeys, OrderAttempt, OrderProgress, ReadCertificateKeys, ReportAttempt,
-    ReportOrder,
-};
-use upstreams::upstreams::api::CatalogId;
 
 use crate::authority::{Authority, Failed, answered, read_details};
 use crate::dns_hook;

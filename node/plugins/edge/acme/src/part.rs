@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use axum::response::IntoResponse;
 use config::{Config, Section, SettingError};
+use edge::certificates::api::orders_queue;
 use gateway::certificates::HttpsHosts;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::NOT_FOUND;
 use instant_acme::ChallengeType;
 use job_runner::Worker;
 use outbound::Egress;
-use upstreams::certificates::api::orders_queue;
 
 use crate::authority::Authority;
 use crate::inventory::Inventory;

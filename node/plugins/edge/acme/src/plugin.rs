@@ -6,7 +6,7 @@ use gateway::Plugin;
 pub fn plugin() -> Plugin {
     Plugin::new("acme")
         .after("proxy")
-        .services([upstreams::certificates::service()])
+        .services([edge::certificates::service()])
         .dev(crate::settings::prepare_dev)
         .part::<crate::Acme>()
 }

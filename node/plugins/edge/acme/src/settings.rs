@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use config::{Config, Section, SettingError};
+use edge::certificates::api::OrderDetails;
 use gateway::plain_port::{HTTP_PORT, HTTPS_PORT};
 use gateway::plugin::DevCluster;
 use rustls::crypto::ring::default_provider;
@@ -16,7 +17,6 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use serde::Deserialize;
 use serde_json::Value;
-use upstreams::certificates::api::OrderDetails;
 
 use crate::authority::Failed;
 use crate::leaf::Leaf;
@@ -159,7 +159,7 @@ pub(crate) fn prepare_dev(cluster: &mut DevCluster<'_>) -> Result<(), SettingErr
 
 #[cfg(test)]
 mod tests {
-    use upstreams::certificates::api::CertificateOwner;
+    use edge::certificates::api::CertificateOwner;
 
     use super::*;
 

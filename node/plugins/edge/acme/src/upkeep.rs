@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use edge::certificates::api::{
+    AdoptAcmeDirectory, CertificateView, ListCertificates, OrderRouteCertificate, ScheduleRenewal,
+};
+use edge::upstreams::api::CatalogId;
 use entity::{Refusal, Time};
 use gateway::certificates::{HttpsHosts, wildcard};
 use runtime::calls::{ask, call};
 use tokio::time::sleep;
-use upstreams::certificates::api::{
-    AdoptAcmeDirectory, CertificateView, ListCertificates, OrderRouteCertificate, ScheduleRenewal,
-};
-use upstreams::upstreams::api::CatalogId;
 
 use crate::authority::{Authority, Failed, answered};
 use crate::inventory::{Inventory, State};

@@ -2,6 +2,11 @@
 
 use std::sync::Arc;
 
+use edge::functions::api::{
+    AddFunctionVersion, FunctionError, FunctionSettings, FunctionView, LoadFunction, REFUSED,
+    SOURCE_BYTES_MAX, deploy,
+};
+use edge::upstreams::api::CatalogId;
 use entity::{Method, Permission, Problem, Refusal};
 use gateway::action::Action;
 use gateway::part::Mount;
@@ -10,11 +15,6 @@ use runtime::calls::ask;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio::time::timeout;
-use upstreams::functions::api::{
-    AddFunctionVersion, FunctionError, FunctionSettings, FunctionView, LoadFunction, REFUSED,
-    SOURCE_BYTES_MAX, deploy,
-};
-use upstreams::upstreams::api::CatalogId;
 
 use crate::runner::{Runner, pool};
 

@@ -10,6 +10,9 @@ use base::jobs::api::{
 };
 use cluster::events::{ERASED_NAME, EventView, ReadEvents};
 use cluster::slots::ShardId;
+use edge::functions::api::{FunctionJob, FunctionView, ListFunctions, calls_queue};
+use edge::json::AnyJson;
+use edge::upstreams::api::CatalogId;
 use entity::{Id, Offset, Problem, Time};
 use futures::future::join_all;
 use job_runner::{Failure, Job};
@@ -17,9 +20,6 @@ use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
 use runtime::led::{self, Consumer};
 use serde::{Deserialize, Serialize};
-use upstreams::functions::api::{FunctionJob, FunctionView, ListFunctions, calls_queue};
-use upstreams::json::AnyJson;
-use upstreams::upstreams::api::CatalogId;
 
 /// Its name among the consumers of a shard.
 const CONSUMER: &str = "functions";

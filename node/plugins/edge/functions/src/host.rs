@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use base::jobs::api::{Enqueue, JobId, NewJob, Start};
+use edge::functions::api::{BindingTarget, FunctionJob, FunctionSettings, calls_queue};
+use edge::json::AnyJson;
 use entity::Refusal;
 use futures::FutureExt;
 use isolate::{Host, HostCall, HostReply};
-use upstreams::functions::api::{BindingTarget, FunctionJob, FunctionSettings, calls_queue};
-use upstreams::json::AnyJson;
 
 use crate::messages::{from_web, to_web};
 use crate::namespace::Namespace;

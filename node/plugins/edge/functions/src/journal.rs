@@ -10,6 +10,7 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use base::erasure::{TextSource, sources_of, user_of};
 use bytes::Bytes;
+use edge::functions::api::{CHECK_URL, FORGET_CALLS, FUNCTIONS_MAX};
 use entity::{Method, Permission, Problem, Time};
 use futures::future::join;
 use gateway::action::{Action, Nothing};
@@ -20,7 +21,6 @@ use prometheus::{HistogramOpts, HistogramVec};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tasks::Shared;
-use upstreams::functions::api::{CHECK_URL, FORGET_CALLS, FUNCTIONS_MAX};
 
 use crate::runner::Runner;
 

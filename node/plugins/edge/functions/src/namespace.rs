@@ -10,13 +10,13 @@ use base64::prelude::BASE64_STANDARD;
 use entity::{Operating, Operation, Refusal, Stop};
 use futures::future::try_join_all;
 use isolate::{BODY_BYTES_MAX, HostReply, ListedKey, METADATA_BYTES_MAX};
-use keys::stores::api::{
+use resp::request::Call;
+use stores::stores::api::{
     Batch, BatchError, Binary, Blob, CATALOG, CHANGE_BYTES_MAX, FindStore, KeyEntry, KeyError,
     Mode, Outcome, PartitionId, Read, ReadChunk, Run, Stage, StoreName, Unit,
 };
-use keys::stores::http::reads::{GetKey, ListEntries};
-use keys::stores::http::writes::{DeleteEntry, PutKey};
-use resp::request::Call;
+use stores::stores::http::reads::{GetKey, ListEntries};
+use stores::stores::http::writes::{DeleteEntry, PutKey};
 
 use crate::runner::Runner;
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::{Config, Section, SettingError};
+use edge::functions::api::calls_queue;
 use futures::FutureExt;
 use gateway::part::{Mount, OpenError, Part};
 use job_runner::Worker;
 use outbound::{Egress, Functions, Guard};
 use serde::Deserialize;
-use upstreams::functions::api::calls_queue;
 
 use crate::runner::Runner;
 use crate::{deploy, events, journal};

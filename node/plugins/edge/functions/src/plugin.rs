@@ -9,7 +9,7 @@ pub fn plugin() -> Plugin {
     Plugin::new("functions")
         .with(proxy::plugin())
         .with(key_migration::plugin())
-        .services(keys::services())
+        .services(stores::services())
         .process(isolate::WORKER_ARGUMENT, isolate::serve)
         .part::<crate::FunctionsPart>()
         .command("functions", about, Functions::run)

@@ -5,6 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::request::Trace;
+use edge::functions::api::{
+    BindingTarget, FunctionBinding, FunctionError, FunctionJob, FunctionSettings, LoadFunction,
+    LoadedFunction, read_source,
+};
+use edge::upstreams::api::CatalogId;
 use entity::sealing::{LOCKED, is_sealed};
 use entity::{Caller, Operating, Problem, ProblemClass, Refusal, Stop};
 use gateway::Gateway;
@@ -17,11 +22,6 @@ use runtime::calls::ask_recent;
 use tasks::Shared;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
-use upstreams::functions::api::{
-    BindingTarget, FunctionBinding, FunctionError, FunctionJob, FunctionSettings, LoadFunction,
-    LoadedFunction, read_source,
-};
-use upstreams::upstreams::api::CatalogId;
 
 use crate::events::read_call;
 use crate::host::host;

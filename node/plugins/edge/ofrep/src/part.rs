@@ -8,6 +8,8 @@ use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use config::{Config, SettingError};
+use edge::flags::api::{EvaluationContext, Reason, SetFlag, visible_flags};
+use edge::json::AnyJson;
 use entity::digest::{hex, sha256};
 use entity::route::Access;
 use entity::{Caller, Method, Problem, Refusal};
@@ -18,8 +20,6 @@ use gateway::outline::Outline;
 use gateway::part::{Mount, OpenError, Part};
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
-use upstreams::flags::api::{EvaluationContext, Reason, SetFlag, visible_flags};
-use upstreams::json::AnyJson;
 
 const ALL: &str = "/ofrep/v1/evaluate/flags";
 

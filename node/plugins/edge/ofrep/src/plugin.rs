@@ -4,5 +4,5 @@ use gateway::Plugin;
 
 /// Adds feature flags, and their evaluation for `OpenFeature` clients.
 pub fn plugin() -> Plugin {
-    Plugin::new("ofrep").services([upstreams::flags::service()]).part::<crate::Ofrep>()
+    Plugin::new("ofrep").services([edge::flags::service()]).part::<crate::Ofrep>()
 }

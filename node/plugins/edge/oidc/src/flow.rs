@@ -10,6 +10,7 @@ use axum::http::{Request, StatusCode};
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
+use edge::identities::api::{TICKET_COOKIE, TICKET_TTL, issue_ticket, spend_nonce};
 use entity::digest::{DIGEST_BYTES, hex, sha256};
 use entity::route::Access;
 use entity::{Problem, ProblemClass, Time};
@@ -22,7 +23,6 @@ use gateway::problem::{NOT_FOUND, ORIGIN_FORBIDDEN, TOKEN_INVALID};
 use jwt::{Claims, Expected, Issuers, TokenError};
 use outbound::WebClient;
 use serde_json::Value;
-use upstreams::identities::api::{TICKET_COOKIE, TICKET_TTL, issue_ticket, spend_nonce};
 
 use crate::provider::{Provider, needs_form_post};
 

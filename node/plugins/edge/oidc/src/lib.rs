@@ -9,6 +9,6 @@ mod part;
 mod plugin;
 mod provider;
 
+pub use edge::identities::api::register_with;
 pub use part::Oidc;
 pub use plugin::plugin;
-pub use upstreams::identities::api::register_with;

@@ -6,6 +6,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use axum::routing::MethodFilter;
 use config::{Config, Section, SettingError};
+use edge::identities::api::NonceError;
 use entity::{Method, Refusal};
 use gateway::adapter::Adapter;
 use gateway::outline::Outline;
@@ -15,7 +16,6 @@ use jwt::Issuers;
 use outbound::Egress;
 use schemars::JsonSchema;
 use serde::Serialize;
-use upstreams::identities::api::NonceError;
 
 use crate::flow::{FORM, Flow, PROBLEMS, TOKEN_PROBLEMS, accept_token, begin, finish, relay_form};
 use crate::provider::Provider;

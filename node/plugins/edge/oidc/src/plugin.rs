@@ -1,14 +1,14 @@
 //! The plugin of this crate.
 
+use edge::identities::api::register_openly;
 use gateway::Plugin;
 use gateway::site::{Registration, Site};
-use upstreams::identities::api::register_openly;
 
 /// Adds log-in and registration with an outside provider.
 pub fn plugin() -> Plugin {
     Plugin::new("oidc")
         .after("proxy")
-        .services([upstreams::identities::service()])
+        .services([edge::identities::service()])
         .configure(|config, services, _| {
             // The application sets up the other modes.
             if matches!(Site::read(config)?.registration, Registration::Open) {

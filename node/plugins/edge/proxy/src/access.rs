@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::http::header::{AUTHORIZATION, COOKIE};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use edge::upstreams::api::{IDENTITY_HEADERS, JwtRule, ProxyRoute};
 use entity::route::Access;
 use entity::{Caller, Id, Problem, ProblemClass};
 use gateway::adapter::AdapterRequest;
@@ -13,7 +14,6 @@ use gateway::cors::is_cookie_valid;
 use gateway::keys::{API_KEY_HEADER, API_SCOPE, ApiKey, ScopeForm, find_api_key};
 use gateway::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
 use jwt::{Claims, Expected, Issuers, TokenError};
-use upstreams::upstreams::api::{IDENTITY_HEADERS, JwtRule, ProxyRoute};
 
 use crate::revocation::Revocation;
 

@@ -13,6 +13,9 @@ use balancer::{
     Analysis, BreakerPolicy, Lease, Member, NoServer, Outcome, Policy, Pool, RetryBudget,
     Selection, ServerStatus,
 };
+use edge::upstreams::api::{
+    FUNCTION_SCHEME, HealthCheck, SetUpstream, UpstreamProtocol, UpstreamServer,
+};
 use entity::{Offset, Problem};
 use futures::future::join_all;
 use gateway::metrics::Metrics;
@@ -25,9 +28,6 @@ use tasks::Shared;
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
-use upstreams::upstreams::api::{
-    FUNCTION_SCHEME, HealthCheck, SetUpstream, UpstreamProtocol, UpstreamServer,
-};
 
 use crate::bodies::{Download, Upload};
 use crate::client::{UpstreamClient, client};

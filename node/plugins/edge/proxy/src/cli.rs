@@ -8,8 +8,8 @@ use client::operate::asking::{Asking, OperateError};
 use client::operate::moves::word;
 use client::operate::progress::{hint, print, read};
 use client::operate::table::{Table, or_dash};
+use edge::upstreams::api::{ProxyRoute, SetUpstream, UNIX_SCHEME, UpstreamServer};
 use serde_json::{Value, json};
-use upstreams::upstreams::api::{ProxyRoute, SetUpstream, UNIX_SCHEME, UpstreamServer};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -7,13 +7,13 @@ use axum::http::header::{CONTENT_LENGTH, HOST, TRANSFER_ENCODING};
 use axum::http::request::Parts;
 use axum::http::uri::{InvalidUri, PathAndQuery};
 use axum::http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Version};
+use edge::upstreams::api::UpstreamProtocol;
 use gateway::early_hints::EarlyHints;
 use http_body_util::BodyExt;
 use http_cache::{Body, BodyError};
 use hyper::body::Body as _;
 use outbound::{ConnectionPool, Egress, PoolOptions, SocketPool, UnixSocket};
 use tasks::Shared;
-use upstreams::upstreams::api::UpstreamProtocol;
 
 use crate::bodies::Upload;
 use crate::pool::Http1Pool;

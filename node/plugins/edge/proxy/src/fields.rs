@@ -8,6 +8,7 @@ use axum::http::header::{
     ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, RANGE, TRANSFER_ENCODING,
 };
 use axum::http::{HeaderMap, Response};
+use edge::upstreams::api::{FieldAction, FieldRule, ProxyRoute};
 use entity::{Problem, ProblemClass};
 use futures::TryStreamExt;
 use gateway::adapter::AdapterRequest;
@@ -18,7 +19,6 @@ use hyper::body::Body as _;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Error, from_slice, from_str};
 use tokio::time::timeout;
-use upstreams::upstreams::api::{FieldAction, FieldRule, ProxyRoute};
 
 use crate::bodies::read_whole;
 

@@ -16,6 +16,7 @@ use axum::http::header::{CONTENT_ENCODING, CONTENT_TYPE, HOST};
 use axum::http::{HeaderMap, Method, Uri, Version};
 use cluster::trace::Trace;
 use config::SettingError;
+use edge::upstreams::api::{WafMode, WafRule};
 use entity::{Problem, ProblemClass, Time};
 use futures::StreamExt;
 use gateway::adapter::AdapterRequest;
@@ -29,7 +30,6 @@ use tasks::Shared;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout, timeout_at};
-use upstreams::upstreams::api::{WafMode, WafRule};
 use waf::{BODY_BYTES_MAX, Exceptions, Excerpt, Finding, Rules};
 
 use crate::routes::Route;

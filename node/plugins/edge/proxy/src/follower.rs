@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use cluster::request::Answer;
 use cluster::stream::StreamId;
+use edge::upstreams::api::{
+    CatalogId, Catalogs, ListUpstreams, ProxyRoute, UpstreamChanges, UpstreamList,
+};
 use entity::operation::Request;
 use entity::registry::Outcome;
 use entity::{Address, Caller, Data, Key, Kind, Query, Release, Stream};
 use gateway::changes::{Loaded, on_change};
 use runtime::client::Client;
-use upstreams::upstreams::api::{
-    CatalogId, Catalogs, ListUpstreams, ProxyRoute, UpstreamChanges, UpstreamList,
-};
 
 use crate::forward::ReverseProxy;
 

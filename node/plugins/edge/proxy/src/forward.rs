@@ -10,6 +10,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Request, Response, StatusCode};
 use balancer::NoServer;
 use cluster::trace::Trace;
+use edge::upstreams::api::{SetUpstream, StoredUpstream};
 use entity::sealing::LOCKED;
 use entity::{Offset, Problem, ProblemClass};
 use futures::FutureExt;
@@ -22,7 +23,6 @@ use hyper::upgrade::OnUpgrade;
 use jwt::Issuers;
 use tasks::Shared;
 use tokio::time::Instant;
-use upstreams::upstreams::api::{SetUpstream, StoredUpstream};
 
 use crate::access::admit;
 use crate::backend::{Backend, Failure, Node, seconds};

@@ -10,10 +10,10 @@ use axum::http::header::{
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Version};
 use cluster::request::Trace;
+use edge::upstreams::api::{HeaderRule, IDENTITY_HEADERS};
 use gateway::middleware::{REQUEST_ID, propagate};
 use gateway::peer::Peer;
 use http_cache::rules::headers::{combined, members, remove_of_connection};
-use upstreams::upstreams::api::{HeaderRule, IDENTITY_HEADERS};
 
 use crate::access::{Identity, SECRET_PREFIX};
 use crate::routes::{Route, host_name};

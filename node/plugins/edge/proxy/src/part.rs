@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use config::{Config, Section, SettingError};
+use edge::upstreams::api::SetUpstream;
 use gateway::certificates::HttpsHosts;
 use gateway::part::{Mount, OpenError, Part};
 use jwt::Issuers;
 use outbound::Egress;
 use rustls::ClientConfig;
-use upstreams::upstreams::api::SetUpstream;
 
 use crate::backend::Node;
 use crate::edge_cache::EdgeCache;

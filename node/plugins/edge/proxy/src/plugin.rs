@@ -5,7 +5,7 @@ use gateway::Plugin;
 /// Adds the reverse proxy and the edge cache, and the command `upstreams`.
 pub fn plugin() -> Plugin {
     Plugin::new("proxy")
-        .services(files::services().chain(upstreams::services()))
+        .services(files::services().chain(edge::services()))
         .part::<crate::Proxy>()
         .command(
             "upstreams",

@@ -5,7 +5,7 @@ use axum::http::header::{ALLOW, LOCATION, MAX_FORWARDS};
 use axum::http::request::Parts;
 use axum::http::uri::PathAndQuery;
 use axum::http::{HeaderValue, Method, Response, StatusCode};
-use upstreams::upstreams::api::{ProxyRoute, RedirectRule};
+use edge::upstreams::api::{ProxyRoute, RedirectRule};
 
 use crate::headers;
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 use axum::http::HeaderMap;
 use balancer::{Sample, Selection, Verdict, hash};
 use cluster::request::Answer;
+use edge::upstreams::api::{AbortCanary, AbortReason, Balancing, ClientKey, IDENTITY_HEADERS};
 use entity::operation::Request;
 use entity::{Caller, Command, Data, Release};
-use upstreams::upstreams::api::{AbortCanary, AbortReason, Balancing, ClientKey, IDENTITY_HEADERS};
 
 use crate::backend::Backend;
 use crate::follower::catalog;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::http::{HeaderMap, Method, Uri};
+use edge::upstreams::api::{HeaderMatch, ProxyRoute};
 use percent_encoding::percent_decode_str;
-use upstreams::upstreams::api::{HeaderMatch, ProxyRoute};
 
 use crate::backend::Backend;
 use crate::traffic::RouteMetrics;

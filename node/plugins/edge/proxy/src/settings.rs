@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use axum::http::Uri;
 use axum::http::uri::{Authority, Scheme};
 use config::{Config, Section, SettingError};
+use edge::upstreams::api::SetUpstream;
 use entity::Refusal;
 use rustls::ClientConfig;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use serde::Deserialize;
-use upstreams::upstreams::api::SetUpstream;
 
 use crate::routes::host_name;
 

@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use balancer::hash;
+use edge::upstreams::api::UpstreamProtocol;
 use gateway::own_port::{Accepted, Port};
 use gateway::part::{Mount, OpenError};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
-use upstreams::upstreams::api::UpstreamProtocol;
 
 use crate::backend::seconds;
 use crate::client::CONNECT_MAX;

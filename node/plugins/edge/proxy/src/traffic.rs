@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use balancer::{ServerState, ServerStatus};
+use edge::upstreams::api::UpstreamError;
 use entity::{Method, Offset, Permission, Problem, Refusal};
 use gateway::action::{Action, Nothing};
 use gateway::metrics::{Metrics, add};
@@ -18,7 +19,6 @@ use prometheus::{
 };
 use schemars::JsonSchema;
 use serde::Serialize;
-use upstreams::upstreams::api::UpstreamError;
 
 use crate::backend::Backend;
 use crate::firewall::WafFinding;

@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::stream::StreamId;
+use edge::upstreams::api::CatalogId;
+use edge::webhooks::api::{
+    LoadWebhooks, LoadedWebhooks, StoredWebhook, WebhookCatalogs, WebhookChanges,
+};
 use entity::{Id, Problem, Stream};
 use gateway::changes::{Loaded, on_change};
 use runtime::calls::{address, ask, reply};
 use runtime::client::Client;
 use tokio::sync::watch;
-use upstreams::upstreams::api::CatalogId;
-use upstreams::webhooks::api::{
-    LoadWebhooks, LoadedWebhooks, StoredWebhook, WebhookCatalogs, WebhookChanges,
-};
 
 /// Poll interval for the first copy.
 const RETRY: Duration = Duration::from_millis(250);

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use base::write_check::{FAILED, REJECTED, WriteDraft, WriteKind};
+use edge::functions::api::CHECK_URL;
+use edge::webhooks::api::{CheckFallback, CheckSubject};
 use entity::Problem;
 use futures::FutureExt;
 use gateway::write_check::WriteChecker;
@@ -11,8 +13,6 @@ use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt;
 use outbound::Functions;
 use tokio::time::{Instant, timeout};
-use upstreams::functions::api::CHECK_URL;
-use upstreams::webhooks::api::{CheckFallback, CheckSubject};
 
 use crate::catalog::Catalog;
 

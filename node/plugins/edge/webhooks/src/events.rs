@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use cluster::events::EventView;
 use cluster::slots::ShardId;
+use edge::webhooks::api::{AddPayloads, BATCH_MAX, DATA_BYTES_MAX, Webhook, WebhookPayload};
 use entity::digest::sha256;
 use entity::{Id, Problem};
 use futures::future::join_all;
 use runtime::calls::{call, reply};
 use runtime::client::Client;
 use runtime::led::{self, Consumer};
-use upstreams::webhooks::api::{AddPayloads, BATCH_MAX, DATA_BYTES_MAX, Webhook, WebhookPayload};
 
 use crate::catalog::Catalog;
 

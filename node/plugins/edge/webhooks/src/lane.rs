@@ -1,11 +1,11 @@
 //! State that the running jobs of one webhook share on a node: their concurrency limit, and the group commit of their reports.
 
+use edge::webhooks::api::{AttemptReport, BATCH_MAX, RecordAttempts};
 use entity::Problem;
 use runtime::calls::{call, reply};
 use runtime::client::Client;
 use tasks::Shared;
 use tokio::sync::{Mutex, Semaphore, oneshot};
-use upstreams::webhooks::api::{AttemptReport, BATCH_MAX, RecordAttempts};
 
 type Waiting = (AttemptReport, oneshot::Sender<Result<(), Problem>>);
 

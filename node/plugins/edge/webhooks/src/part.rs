@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use client::operate::webhooks::Webhooks;
 use config::{Config, Section, SettingError};
+use edge::upstreams::api::CatalogId;
+use edge::webhooks::api::{StoreWebhook, Webhook, WebhookError, WebhookSecret, WebhookSettings};
 use entity::{Method, Permission, Problem, Refusal};
 use gateway::action::Action;
 use gateway::part::{Mount, OpenError, Part};
@@ -13,10 +15,6 @@ use http::Uri;
 use outbound::{Egress, Guard};
 use runtime::calls::{call, reply};
 use serde::Deserialize;
-use upstreams::upstreams::api::CatalogId;
-use upstreams::webhooks::api::{
-    StoreWebhook, Webhook, WebhookError, WebhookSecret, WebhookSettings,
-};
 
 use crate::catalog::Catalog;
 use crate::{check, events, sender};
@@ -29,7 +27,7 @@ pub fn plugin() -> Plugin {
         "Sends events to your servers, shows and replays deliveries, and has writes checked.";
     Plugin::new("webhooks")
         .after("proxy")
-        .services(upstreams::services())
+        .services(edge::services())
         .part::<WebhooksPart>()
         .dev(allow_loopback)
         .command("webhooks", about, Webhooks::run)

@@ -8,6 +8,13 @@ use base::jobs::api::Backoff;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
+use edge::json::AnyJson;
+use edge::upstreams::api::CatalogId;
+use edge::webhooks::api::{
+    AttemptReport, DETAIL_BYTES_MAX, DisableWebhook, RETRY_SECONDS_MAX, RUNNING_MAX, ReadPayload,
+    StoredWebhook, WEBHOOKS_MAX, Webhook, WebhookAttempt, WebhookDelivery, WebhookJob,
+    attempts_queue,
+};
 use entity::{Id, Problem, Time};
 use gateway::metrics::Metrics;
 use http::header::{CONTENT_TYPE, LOCATION, RETRY_AFTER};
@@ -18,13 +25,6 @@ use prometheus::{IntCounterVec, Opts};
 use ring::hmac;
 use runtime::calls::{ask, call, reply};
 use tasks::Shared;
-use upstreams::json::AnyJson;
-use upstreams::upstreams::api::CatalogId;
-use upstreams::webhooks::api::{
-    AttemptReport, DETAIL_BYTES_MAX, DisableWebhook, RETRY_SECONDS_MAX, RUNNING_MAX, ReadPayload,
-    StoredWebhook, WEBHOOKS_MAX, Webhook, WebhookAttempt, WebhookDelivery, WebhookJob,
-    attempts_queue,
-};
 
 use crate::catalog::Catalog;
 use crate::lane::Lane;

@@ -21,12 +21,12 @@ use futures::future::{BoxFuture, try_join_all};
 use gateway::Plugin;
 use gateway::keys::OldKeys;
 use gateway::part::Configured;
-use keys::stores::api::{
+use runtime::calls::{ask, ask_recent, call};
+use runtime::client::Client;
+use stores::stores::api::{
     CATALOG, Catalogs, DeleteStoreKey, FindStore, PAGE_STORES_MAX, PageStores, STORES_SCOPE, Store,
     StoreKey, StoreName,
 };
-use runtime::calls::{ask, ask_recent, call};
-use runtime::client::Client;
 use warehouse::warehouse::api::{
     ForgetCaptureKeys, ReadWarehouse, WarehouseId, WarehouseSettings, Warehouses,
 };

@@ -81,7 +81,7 @@ pub fn plugin() -> Plugin {
             Ok(())
         })
     };
-    let services = moderation::services().chain(upstreams::services());
+    let services = moderation::services().chain(edge::services());
     Plugin::new("migrations")
         .with(key_migration::plugin())
         .services(services)
