@@ -101,7 +101,7 @@ select_for() {
         has_shell=1
     fi
     crate=$(crate_of "$file")
-    if [[ $file == node/sdk/* || ($crate == node/web && $file != *.rs && $file != */Cargo.toml) ]]; then
+    if [[ $file == node/sdk/* || $file == node/web/* ]]; then
         has_web=1
         return
     elif [[ $crate == . ]]; then

@@ -12,17 +12,15 @@ mod services;
 pub use ::base::*;
 pub use ::chat::*;
 pub use ::crawler::*;
+pub use ::discovery::*;
 pub use ::drive::*;
 pub use ::edge::*;
 pub use ::files::*;
 pub use ::links::*;
-pub use ::lists::*;
 pub use ::moderation::*;
-pub use ::recommend::*;
 pub use ::search::*;
 pub use ::social::*;
 pub use ::stores::*;
-pub use ::trends::*;
 pub use ::warehouse::*;
 
 pub use services::services;

@@ -144,9 +144,9 @@ impl Entry {
 
 #[cfg(test)]
 mod tests {
-    use chance::Rng;
     use cluster::record::{Fence, Write};
     use entity::Time;
+    use workload::chance::Rng;
 
     use super::*;
 

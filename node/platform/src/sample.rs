@@ -10,9 +10,9 @@ use demo::{Script, Target};
 use entity::Setting;
 use gateway::part::Part;
 use gateway::plugin::DevCluster;
+use media::video::Video;
 use roost::{Demo, DemoTarget};
 use server::commands::CommandError;
-use video::Video;
 
 pub(crate) const DEMO: Demo = Demo {
     help: "Creates fictional accounts with a week of posts and chats, and sample data in the other systems",

@@ -9,9 +9,9 @@ use entity::Service;
 use entity::application::{Application, BUILTIN};
 use gateway::Plugin;
 use gateway::composition::{CompositionError, compose};
+use gateway::job_runner::Worker;
 use gateway::plugin::Contents;
 use gateway::subcommands::BoxError;
-use job_runner::Worker;
 use server::commands::demo::Demo;
 use server::program::Program;
 

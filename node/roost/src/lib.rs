@@ -75,9 +75,9 @@ pub use base::{accounts, ids, jobs, realtime, sagas, schedules};
 pub use entity::prelude::{actor, contract, data, refusals};
 pub use entity::*;
 pub use gateway::Plugin;
-pub use gateway::nouns::{Noun, Verb};
 #[doc(inline)]
-pub use job_runner as worker;
+pub use gateway::job_runner as worker;
+pub use gateway::nouns::{Noun, Verb};
 pub use plugins::{accounts, ids, schedules};
 pub use server::commands::demo::{Demo, DemoTarget};
 pub use server::commands::lag::DEMO_KEY_PREFIX;

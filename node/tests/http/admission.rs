@@ -1,6 +1,6 @@
 //! Admission: a rate limit by account or token holds for every protocol.
 //!
-//! Covers: `centrifugo`, `gateway`, `proxy`, `s3`, `sqs`, `streaming`, `uploads`.
+//! Covers: `centrifugo`, `gateway`, `media`, `proxy`, `s3`, `sqs`.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};

@@ -1,6 +1,6 @@
 //! The web app as a node serves it, and the session cookie of browsers.
 //!
-//! Covers: `web-app`, `web`.
+//! Covers: `web-app`.
 
 use rig::{Rig, ask, quick, rig};
 use serde_json::json;

@@ -1,4 +1,6 @@
 //! The operator exports and erases a suspended account, and the erasure reaches the logs.
+//!
+//! Covers: `maintenance`.
 
 use actors::jobs::api::{Enqueue, JobId, ListJobs, ListedJobs, NewJob, QueueId};
 use actors::notifications::api::{Category, Delivery, Language, Line, NotificationId};

@@ -1,6 +1,6 @@
 //! Uploaded files over HTTP: pictures in their sizes, other files, posts and profiles that show them.
 //!
-//! Covers: `clamd`, `images`, `media`, `pictures`, `blob-maintenance`, `uploads`.
+//! Covers: `blob-maintenance`, `images`, `media`.
 
 mod scanner;
 

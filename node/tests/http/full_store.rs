@@ -1,7 +1,7 @@
 //! A blob store on a disk that fills up. The test mounts a small one in a namespace of its own, and runs a part of itself
 //! there.
 //!
-//! Covers: `blob-store`, `blobs`, `uploads`.
+//! Covers: `blob-store`, `blobs`, `media`.
 
 use std::env::current_exe;
 use std::fs;

@@ -1,6 +1,6 @@
 //! Code generators understand `/v2/openapi.json`, and the types of the SDK agree with it.
 //!
-//! Covers: `gateway`, `web`.
+//! Covers: `gateway`, `web-app`.
 
 use rig::{Rig, ask, rig};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Job queues: operators enqueue, look, retry and pause; workers fail, hang and panic.
 //!
-//! Covers: `job-runner`.
+//! Covers: `gateway`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -11,7 +11,7 @@ use actors::jobs::api::{
     QueueOwnerId, QueueOwners, QueueSettings, Take, WorkerId,
 };
 use entity::{Address, Key, Kind};
-use job_runner::{Failure, Job, JobHandle, Pool, Worker};
+use gateway::job_runner::{Failure, Job, JobHandle, Pool, Worker};
 use rig::{Answer, Rig, ask, quick, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Unmodified clients of S3 use the object storage of an account.
 //!
-//! Covers: `blob-store`, `blobs`, `s3`, `blob-maintenance`, `uploads`.
+//! Covers: `blob-maintenance`, `blob-store`, `blobs`, `media`, `s3`.
 
 mod tus;
 

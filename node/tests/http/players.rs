@@ -1,6 +1,6 @@
 //! What players load of a video: manifests and segments at a signed address.
 //!
-//! Covers: `streaming`, `videos`.
+//! Covers: `media`, `videos`.
 
 use config::Config;
 use rig::{Rig, User, ask};

@@ -1,6 +1,6 @@
 //! Upstreams behind the edge cache of a node.
 //!
-//! Covers: `http-cache`, `proxy`, `purges`.
+//! Covers: `proxy`, `purges`.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};

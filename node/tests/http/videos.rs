@@ -1,6 +1,6 @@
 //! Uploaded videos, processed by a program that speaks the protocol of `media-worker` and does what the file says.
 //!
-//! Covers: `video`.
+//! Covers: `media`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ use crate::files::processed;
 
 /// The program; its first lines say what it does.
 const WORKER: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../../plugins/files/video/tests/media-worker.sh");
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../plugins/files/media/tests/media-worker.sh");
 
 async fn videos() -> Rig {
     Rig::start(&with_worker()).await

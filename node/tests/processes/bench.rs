@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use std::process::{Child, ExitStatus, Stdio};
 use std::time::Duration;
 
-use local_cluster::{Process, Signal, command};
 use serde::Deserialize;
+use testkit::local_cluster::{Process, Signal, command};
 use testkit::{folder, program, tool, wait_until};
 
 /// What each case of `durable` tells.

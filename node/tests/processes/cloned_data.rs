@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Command;
 
-use local_cluster::{Process, Signal};
+use testkit::local_cluster::{Process, Signal};
 use testkit::wait_until;
 
 use crate::cluster::Cluster;

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Command;
 use std::thread::panicking;
 
-use local_cluster::{DevCluster, Pid, SMALL, Signal};
 use serde_json::Value;
+use testkit::local_cluster::{DevCluster, Pid, SMALL, Signal};
 use testkit::{folder, program, wait_until};
 
 /// The node that leads all shards of a settled cluster of three. `status` checks that.

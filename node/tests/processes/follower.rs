@@ -4,8 +4,8 @@ use std::io::{BufRead, BufReader, Write as _};
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 
-use local_cluster::Process;
 use serde_json::Value;
+use testkit::local_cluster::Process;
 use testkit::{ROOT, TIMEOUT, tool};
 
 /// A client of others, as a process.

@@ -4,7 +4,7 @@ use std::fs;
 use std::net::{TcpListener, UdpSocket};
 use std::path::PathBuf;
 
-use local_cluster::{Process, command};
+use testkit::local_cluster::{Process, command};
 use testkit::{folder, program, wait_until};
 
 use crate::cluster::Cluster;

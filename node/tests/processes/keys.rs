@@ -4,9 +4,9 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
-use local_cluster::Signal;
 use serde_json::{Value, json};
 use testkit::http::ask;
+use testkit::local_cluster::Signal;
 use testkit::{after_at_most, matching, program, wait_until};
 use tokio::runtime::Runtime;
 

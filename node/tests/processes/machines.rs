@@ -7,8 +7,8 @@ use std::process::{self, Command, Output};
 
 use boot::secret::{OperatorToken, Secret};
 use chaos::wires;
-use local_cluster::{Node, Process, SMALL, command};
 use serde_json::{Value, json};
+use testkit::local_cluster::{Node, Process, SMALL, command};
 use testkit::{TIMEOUT, folder, program, wait_until};
 
 /// The file with settings that gives commands the secret.

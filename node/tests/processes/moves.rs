@@ -1,6 +1,6 @@
 //! Nodes keep files on their own disks, through the moves of operators. `operate` tests kills, lost disks and removals.
 //!
-//! Covers: `blob-replication`, `blob-maintenance`.
+//! Covers: `blob-maintenance`, `blob-store`.
 
 use std::fs;
 

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use local_cluster::Signal;
 use serde_json::Value;
+use testkit::local_cluster::Signal;
 use testkit::until;
 use tokio::runtime::Builder;
 use tokio::sync::watch;

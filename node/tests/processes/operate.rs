@@ -287,7 +287,7 @@ fn run(machines: &Machines, name: char, command: &str) -> String {
 
 fn shell(name: char, command: &str) -> Command {
     let within = wires::within(number(name));
-    let mut shell = local_cluster::command(&within[0]);
+    let mut shell = testkit::local_cluster::command(&within[0]);
     shell.args(&within[1..]).args(["unshare", "--mount", "--uts", "sh", "-c", ENTER]);
     shell.args([name.to_string(), format!("{SHELL}{command}")]).env_remove("TMPDIR");
     shell

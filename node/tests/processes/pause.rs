@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use local_cluster::Signal;
 use serde_json::Value;
 use testkit::by_day_or_night;
+use testkit::local_cluster::Signal;
 
 use crate::cluster::Cluster;
 use crate::load::Load;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use local_cluster::{Node, command};
+use testkit::local_cluster::{Node, command};
 use testkit::wait_until;
 
 use crate::cluster::Cluster;

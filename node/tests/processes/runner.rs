@@ -1,12 +1,12 @@
 //! The runner of these tests shares no port, and leaves no process behind.
 //!
-//! Covers: `local-cluster`.
+//! Covers: `testkit`.
 
 use std::fs;
 use std::net::TcpListener;
 use std::thread::Builder;
 
-use local_cluster::{Ports, Signal};
+use testkit::local_cluster::{Ports, Signal};
 use testkit::wait_until;
 
 use crate::cluster::{Cluster, wait_until_ended};

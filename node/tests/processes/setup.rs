@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
-use local_cluster::{Ports, Process, SMALL, command};
 use serde_json::{Value, json};
 use testkit::http::{Answer, Ask, ask};
+use testkit::local_cluster::{Ports, Process, SMALL, command};
 use testkit::{folder, program, until};
 
 use crate::machines::curl;

@@ -1,6 +1,6 @@
 //! Webhooks to a receiver that fails in every way, also while a node is killed; and functions that check writes.
 //!
-//! Covers: `webhooks`.
+//! Covers: `functions`, `webhooks`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -1,8 +1,8 @@
 //! Strings in pages, `HyperLogLog`s, and fields of hashes that expire.
 
-use chance::Rng;
 use rig::stores::Site;
 use serde_json::json;
+use workload::chance::Rng;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_far_bit_takes_one_page() {

@@ -1,6 +1,6 @@
 //! Key-value stores on one node.
 //!
-//! Covers: `lua`, `rdb`, `redis`, `resp`, `store-transfer`, `stores`.
+//! Covers: `lua`, `rdb`, `redis`, `redis-port`, `resp`, `stores`.
 //!
 //! - `entries`: keys, transactions and leases over HTTP
 //! - `bad_input`, `long`, `ordering`, `pipelines`, `scripts`, `sharded`, `volatile`: the port

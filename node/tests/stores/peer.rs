@@ -2,12 +2,12 @@
 
 use std::process::Stdio;
 
-use chance::Rng;
 use rig::stores::{Client, Site};
 use serde_json::json;
 use testkit::folder;
 use tokio::net::UnixStream;
 use tokio::process::Command;
+use workload::chance::Rng;
 
 /// Calls, with a key of each type (`L` to `X`) or of any (`K`), a word (`w`), an index (`i`), a count (`n`), a score (`f`), a
 /// bound of scores (`b`), and the id of an entry (`e`). `a|b` is one of both, where `+` stands for a space.

@@ -7,9 +7,9 @@ use std::process::Stdio;
 use std::{fs, thread};
 
 use redis::{Connection, FromRedisValue, cmd};
+use redis_port::transfer::{Error, Options, compare, export, import};
 use rig::stores::Site;
 use serde_json::json;
-use store_transfer::{Error, Options, compare, export, import};
 use tokio::process::{Child, Command};
 
 /// Writes a key of each type, whose name begins with `ARGV[1]`, with 30 elements of about `ARGV[2]` bytes.

@@ -28,7 +28,7 @@ const { blocksOf, marksOutsideCode, unformatted } = await load('chat/format.ts')
 const { previewedLink } = await load('previews/rules.ts');
 
 test('links, mentions and tags are found as the server finds them', () => {
-  const cases = readFileSync(new URL('../../../actors/markup/src/cases.txt', import.meta.url), 'utf8');
+  const cases = readFileSync(new URL('../../../actors/social/src/posts/markup/cases.txt', import.meta.url), 'utf8');
   for (const escaped of cases.split('\n').filter((it) => !it.startsWith('//'))) {
     const line = escaped.replace(/\\u\{(\w+)\}/g, (_, code) => String.fromCodePoint(Number.parseInt(code, 16)));
     const text = line.replace(/⟦|(→[^⟧]*)?⟧/g, '');

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
-use local_cluster::{Node, Pid, Ports, Process, SMALL, Signal, command, memory_bytes};
+use testkit::local_cluster::{Node, Pid, Ports, Process, SMALL, Signal, command, memory_bytes};
 
 use crate::error::ChaosError;
 use crate::{machine, wires};

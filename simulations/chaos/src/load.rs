@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use chance::Rng;
 use cluster::slots::{Directory, ShardId};
 use entity::Key;
 use reqwest::Method;
@@ -12,6 +11,7 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
+use workload::chance::Rng;
 
 use crate::author::{Author, Reader};
 use crate::client::{Answer, Call, Client, Trying};

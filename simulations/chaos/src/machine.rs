@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use local_cluster::Process;
+use testkit::local_cluster::Process;
 
 use crate::wires;
 

@@ -7,11 +7,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use chance::{Odds, Rng};
 use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
+use workload::chance::{Odds, Rng};
 
 use crate::cluster::{NODES, Places};
 use crate::error::ChaosError;

@@ -5,10 +5,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use chance::Rng;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use workload::chance::Rng;
 
 use crate::error::ChaosError;
 use crate::fault::Fault;

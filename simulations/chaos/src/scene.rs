@@ -4,10 +4,10 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use chance::Rng;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
+use workload::chance::Rng;
 
 use crate::client::Client;
 use crate::cluster::{Cluster, Ground, NODES, Places};

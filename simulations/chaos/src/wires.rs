@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use local_cluster::command;
+use testkit::local_cluster::command;
 
 use crate::error::ChaosError;
 

@@ -27,5 +27,5 @@ pub mod sweep;
 pub mod tally;
 pub mod workloads;
 
-pub use ::chance;
+pub use ::workload::chance;
 pub use simulator::{finding, overrides, scenario, shrink, timeline, world};

@@ -33,5 +33,5 @@ fn the_feature_sim_changes_no_crate_of_the_server() {
     let (plain, tested) = (tree("roost", &[]), tree("roost", &["--features", "sim"]));
     let added = tested.lines().filter(|it| !plain.contains(it.trim_end_matches(" (*)")));
     let names: BTreeSet<_> = added.filter_map(|it| it.split(' ').next()).collect();
-    assert_eq!(names, BTreeSet::from(["chance", "roost", "simulator", "workload"]));
+    assert_eq!(names, BTreeSet::from(["roost", "simulator", "workload"]));
 }

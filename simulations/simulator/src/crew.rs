@@ -1,6 +1,6 @@
 //! A workload and what drives it.
 
-use chance::Rng;
+use workload::chance::Rng;
 use workload::{Call, Workload};
 
 use crate::scenario::Scenario;

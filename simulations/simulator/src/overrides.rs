@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use chance::Odds;
 use serde::{Deserialize, Serialize};
+use workload::chance::Odds;
 
 /// The table `fixed` of a scenario. The strength of a class of faults counts only where the class is on.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]

@@ -4,6 +4,7 @@
 //! - `sample`: the part of the nightly tests that runs by day
 //! - `polling`: waiting for a condition
 //! - `programs`: the checkout, the programs that were built from it, and folders for tests
+//! - [`local_cluster`]: processes of roost on this machine
 //! - [`http`]: requests and answers, byte by byte
 //! - `curl`: requests by curl
 //! - `browser`: our scripts that open pages in a browser
@@ -16,6 +17,7 @@ mod curl;
 pub mod feeds;
 pub mod http;
 mod jpeg;
+pub mod local_cluster;
 mod polling;
 mod programs;
 mod sample;

@@ -10,16 +10,19 @@
 //! - [`wrong`]: what a check finds
 //! - [`model`]: a workload that compares a service with a sequential model
 //! - [`oracles`]: the linearizability checker
+//!
+//! [`chance`] derives all random numbers from the seed.
 
 pub mod call;
+pub mod chance;
 pub mod model;
 pub mod oracles;
 pub mod view;
 pub mod work;
 pub mod wrong;
 
+pub use crate::chance::{Odds, Rng};
 pub use call::{Call, Done};
-pub use chance::{Odds, Rng};
 pub use view::{Asked, View};
 pub use work::{Fate, Load, Make, PendingOperations, Workload};
 pub use wrong::{Under, Wrong, holds};

@@ -7,9 +7,9 @@ use std::fmt::{self, Debug};
 use std::rc::Rc;
 use std::time::Duration;
 
-use chance::Rng;
 use entity::{Command, Data, Kind, Query};
 
+use crate::chance::Rng;
 use crate::oracles::history::{History, Observed, Place};
 use crate::oracles::linear;
 use crate::oracles::specification::Specification;

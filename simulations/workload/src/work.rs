@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use chance::Rng;
 use entity::setting::Settings;
 
+use crate::chance::Rng;
 use crate::{Call, Done, View, Wrong};
 
 /// Load with a check.

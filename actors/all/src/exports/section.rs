@@ -6,14 +6,14 @@ use chat::chat::api::{
     ChatInboxId, ChatMessage, ChatRole, ConversationId, InspectMessage, PageWritten, Summarize,
     find_messages, listed_conversations, read_details,
 };
+use discovery::lists::api::{AllMembers, ListId, ListOwnerId, ListView, MyLists};
+use discovery::recommendations::api::{ReadViewer, ViewHistory, ViewerId};
 use drive::drive::api::{DriveId, EntryId, EntryPage, PageEntries};
 use edge::identities::api::{IdentityOwnerId, ListIdentities};
 use entity::{Id, Operating, Stop, data};
 use files::media::api::{FileId, LibraryId, ListFiles};
 use links::links::api::{LinkOwnerId, ListLinks, ReadLink};
-use lists::lists::api::{AllMembers, ListId, ListOwnerId, ListView, MyLists};
 use moderation::moderation::api::{DeskId, PageOwnReports};
-use recommend::recommendations::api::{ReadViewer, ViewHistory, ViewerId};
 use search::search::api::{ListSearches, SearcherId};
 use social::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
 use social::follows::api::{FollowerId, Following};

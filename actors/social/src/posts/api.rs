@@ -1,12 +1,12 @@
 //! Contract of posts: commands, queries, and limits.
 
+pub use crate::posts::markup::{MENTIONS_MAX, TAG_CHARS_MAX, TAGS_MAX, TagName, mentions, tags};
 use base::accounts::api::{HandleName, UserId};
 use base::custom::Custom;
 use base::page::{PAGE_ITEMS_MAX, PageLimit};
 use entity::limits::ANSWER_BYTES_MAX;
 use entity::{Id, Time, contract, data};
 use files::media::api::DESCRIPTION_CHARS_MAX;
-pub use markup::{MENTIONS_MAX, TAG_CHARS_MAX, TAGS_MAX, TagName, mentions, tags};
 
 pub use crate::posts::access::{IsFollowed, IsFollowedBy, Reader, look_up, read_post};
 pub(crate) use crate::posts::access::{blocked_answers, differing_readers, has_private};

@@ -7,7 +7,6 @@ use base::custom::Custom;
 use base::version::{field, is_outdated};
 use entity::route::present;
 use entity::{Answer, Caller, Context, Handle, Table, data};
-use markup::{mentions, tags};
 
 use crate::feeds::api::{DeliverEdit, Withdraw};
 use crate::posts::api::{
@@ -19,6 +18,7 @@ use crate::posts::author::{
     Archive, Author, CommentArchive, Followers, PostChange, Posted, public_feed,
 };
 use crate::posts::lock::is_locked;
+use crate::posts::markup::{mentions, tags};
 use crate::posts::notices::reword_notices;
 use crate::posts::old_layouts::ChangePostV1;
 use crate::posts::pins::Pins;

@@ -12,6 +12,7 @@
 //! - `followers`: list of followers; `index`: the author of each post
 //! - `backfill`: posts from before the author knew a follower; `closing`: removal of all posts
 //! - `take_down`: posts that moderators hide
+//! - [`markup`]: links, mentions and hashtags in a text
 //! - `notices`: what users are told of
 //! - `shares`: posts of others that an author passes on
 //! - `tag`: posts with one hashtag, which moderators may bar
@@ -41,6 +42,7 @@ mod file_uses;
 mod followers;
 mod index;
 mod lock;
+pub mod markup;
 mod migration;
 pub mod new_post;
 mod notices;

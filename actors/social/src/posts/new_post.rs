@@ -8,7 +8,6 @@ use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::export::serde::Serialize;
 use entity::{Operating, ProblemClass, Refusal, Stop, data};
 use files::media::api::UnknownFileError;
-use markup::mentions;
 
 use crate::blocks::api::BlockedError;
 use crate::polls::api::{PollView, Results, UnknownPollError};
@@ -17,6 +16,7 @@ use crate::posts::api::{
     PostRef, PostView, PublishError, PublishPost, Reader, Visibility, WARNING_CHARS_MAX, read_post,
 };
 use crate::posts::attach::attach;
+use crate::posts::markup::mentions;
 use crate::reactions::api::check_root;
 
 /// Publishes a post: it comes into the author's own feed and into those of all followers. An answer to another

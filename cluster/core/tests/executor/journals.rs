@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use chance::Rng;
 use cluster::backup::Cut;
 use cluster::executor::Admission;
 use cluster::limits::{COMMAND_AGE_MAX, SPLIT_CLOSING_MAX, SUSPENSION_TTL};
@@ -12,6 +11,7 @@ use cluster::slots::Directory;
 use cluster::storage::{self, Class};
 use entity::Query;
 use entity::limits::EFFECTS_BYTES_MAX;
+use workload::chance::Rng;
 
 use super::rig::shelf::{Audit, Refill, Relay, Shelves};
 use super::*;

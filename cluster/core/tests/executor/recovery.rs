@@ -4,7 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chance::Rng;
 use cluster::backup::Cut;
 use cluster::envelope::Envelope;
 use cluster::record::{Fence, Record, Write};
@@ -14,6 +13,7 @@ use cluster::storage::{self, Class};
 use entity::transaction::Part;
 use entity::{Data, Table};
 use testkit::by_day_or_night;
+use workload::chance::Rng;
 
 use super::rig::kinds::Added;
 use super::*;

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use boot::probe::{Probe, Probes, WriteProbe};
-use chance::Rng;
 use cluster::executor::{Executor, Input, Knobs, Output, Setup};
 use cluster::request::{Answer, Request, Trace, Verb};
 use cluster::sender::Sender;
@@ -16,6 +15,7 @@ use entity::{Address, Caller, Command, Data, Key, Kind, Release, Time};
 use fdb::Fdb;
 use fdb::model::Model;
 use tokio::time::{Instant, timeout};
+use workload::chance::Rng;
 
 use crate::suite::{CALM, ledger, open};
 

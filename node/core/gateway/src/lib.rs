@@ -63,6 +63,8 @@
 //! | [`changes`] | their configuration in entities |
 //! | [`write_check`] | their check of posts and messages |
 //! | [`status`] | their figures for the console |
+//!
+//! [`job_runner`] runs the workers that plugins bring.
 
 pub mod action;
 pub mod adapter;
@@ -99,6 +101,7 @@ mod http2_frames;
 pub mod idempotency;
 pub mod idempotency_entity;
 mod in_place;
+pub mod job_runner;
 pub mod json;
 mod keep_alive;
 mod keyed_run;

@@ -14,7 +14,6 @@ use axum::routing::{MethodRouter, on};
 use boot::secret::Secret;
 use config::{Config, Section, SettingError};
 use entity::{ChannelType, Problem};
-use job_runner::Worker;
 use runtime::supervisor::panic_text;
 use tokio::sync::watch;
 
@@ -22,6 +21,7 @@ use crate::Gateway;
 use crate::adapter::{Adapter, AdapterRequest, Handler, adapt};
 use crate::claim::{Claim, HostClaim};
 use crate::connections::ConnectionTracker;
+use crate::job_runner::Worker;
 use crate::keys::Declarations;
 use crate::openapi::Description;
 use crate::site::Site;

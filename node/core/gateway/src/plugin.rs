@@ -8,9 +8,9 @@ use clap::{Args, Subcommand};
 use config::{Config, Section, SettingError};
 use entity::Service;
 use entity::setting::Settings;
-use job_runner::Worker;
 use tracing_subscriber::{Layer, Registry};
 
+use crate::job_runner::Worker;
 use crate::nouns::Noun;
 use crate::part::{Configured, Part};
 use crate::subcommands::{BoxError, Subcommands};

@@ -16,7 +16,6 @@ use boot::secret::{OperatorToken, Secret};
 use bytes::Bytes;
 use config::{Config, Network, SettingError};
 use entity::{Method, Service};
-use job_runner::Worker;
 use runtime::client::Client;
 use tokio::sync::watch;
 
@@ -30,6 +29,7 @@ use crate::cors::Origins;
 use crate::driver::Driver;
 use crate::endpoint::Endpoint;
 use crate::front;
+use crate::job_runner::Worker;
 use crate::keys::{Declarations, KeyCache};
 use crate::limiter::{KnownRoutes, Limiter, is_default};
 use crate::metrics::Metrics;

@@ -36,7 +36,7 @@ impl Part for Operator {
         load::measure(&node.gateway.client);
         index::add(node);
         ledger::add_figures(node);
-        node.workers.push(job_runner::probe::worker());
+        node.workers.push(gateway::job_runner::probe::worker());
 
         let schema = ClusterStatus::schema(&mut node.description.generator, &node.figures);
         let (client, figures) = (node.gateway.client.clone(), node.figures.clone());

@@ -24,8 +24,8 @@ use futures::future::try_join_all;
 use futures::{SinkExt, StreamExt, TryStreamExt, stream};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::problem::{INVALID_INPUT, OVERLOADED};
+use media::uploads::disposition;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use uploads::disposition;
 
 use crate::login::Login;
 use crate::parameters::Parameters;

@@ -44,11 +44,13 @@ pub(crate) async fn receive(
 ) -> Result<Response, Problem> {
     let session = Session::enter(&stores, &request, None).await?;
     Parameters::of(&request, &[])?;
-    let body =
-        uploads::pieces(body, BODY_BYTES_MAX).try_fold(BytesMut::new(), |mut all, it| async move {
+    let body = media::uploads::pieces(body, BODY_BYTES_MAX).try_fold(
+        BytesMut::new(),
+        |mut all, it| async move {
             all.extend_from_slice(&it);
             Ok(all)
-        });
+        },
+    );
     session.store(frames(body.await.map_err(|it| incomplete(&it))?.freeze())?).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use blobs::ObjectClient;
-use clamd::Clamd;
 use config::{Config, SettingError};
 use entity::Permission;
 use gateway::part::{Mount, OpenError, Part};
+use media::clamd::Clamd;
 use tokio::sync::Semaphore;
 
 use crate::thumbnails::{self, Thumbnails};

@@ -4,5 +4,8 @@ use gateway::Plugin;
 
 /// Adds the drive of each account, with `WebDAV`.
 pub fn plugin() -> Plugin {
-    Plugin::new("drive").with(uploads::plugin()).services(drive::services()).part::<crate::Drives>()
+    Plugin::new("drive")
+        .with(media::uploads::plugin())
+        .services(drive::services())
+        .part::<crate::Drives>()
 }

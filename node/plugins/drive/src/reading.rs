@@ -8,15 +8,15 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::Response;
 use blobs::ByteStream;
 use bytes::Bytes;
-use clamd::Verdict;
 use drive::drive::api::{
     BlockHash, DriveEntry, LocateContent, NoteScanned, Piece, Revision, ScanVerdict,
 };
 use entity::{Problem, ProblemClass, Time};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use gateway::middleware::SANDBOX;
-use uploads::access::REVALIDATED;
-use uploads::{ObjectBytes, ascii, disposition};
+use media::clamd::Verdict;
+use media::uploads::access::REVALIDATED;
+use media::uploads::{ObjectBytes, ascii, disposition};
 
 use crate::session::Session;
 

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use blobs::ObjectClient;
-use clamd::Clamd;
 use drive::drive::api::{DriveId, Drives, ShareKey, open_drive};
 use entity::route::Access;
 use entity::{Command, Problem, Query};
 use files::objects::api::StorageId;
 use gateway::adapter::AdapterRequest;
 use gateway::admission::Pass;
+use media::clamd::Clamd;
 use serde::Serialize;
 
 use crate::login::Login;

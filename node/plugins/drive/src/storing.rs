@@ -39,7 +39,8 @@ impl Session {
         body: Body,
     ) -> Result<(BlockHash, u64), Problem> {
         let mut checksums = Checksums::of(headers)?;
-        let pieces = uploads::pieces(body, FILE_BYTES_MAX).inspect_ok(|it| checksums.update(it));
+        let pieces =
+            media::uploads::pieces(body, FILE_BYTES_MAX).inspect_ok(|it| checksums.update(it));
         let blocks = cut(pieces).try_chunks(BATCH_BLOCKS).map_err(|it| incomplete(&it.1));
         let stored = blocks.map_ok(|it| self.store(it)).try_buffered(BATCHES_AHEAD);
         let stored: Vec<_> = stored.try_concat().await?;

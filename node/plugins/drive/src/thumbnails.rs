@@ -19,14 +19,14 @@ use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::part::Mount;
 use gateway::picture_memory::PictureMemory;
 use gateway::problem::{INTERNAL, INVALID_INPUT, OVERLOADED, respond};
-use image_sizes::PictureDecoder;
 use images::limits::FILE_BYTES_MAX;
 use images::{Decoded, ImageError, Output, Picture, Shape, decoding_bytes, second_try};
+use media::image_sizes::PictureDecoder;
+use media::uploads::access::REVALIDATED;
+use media::uploads::{ObjectBytes, ascii};
 use proxy::EdgeCache;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
-use uploads::access::REVALIDATED;
-use uploads::{ObjectBytes, ascii};
 
 use crate::content::find_file;
 use crate::parameters::Parameters;

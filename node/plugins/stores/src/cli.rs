@@ -11,7 +11,8 @@ use client::operate::table::{Table, bytes, or_dash};
 use http::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use store_transfer::{JsonLines, Options, Output, compare, export, import};
+
+use crate::transfer::{JsonLines, Options, Output, compare, export, import};
 
 const PATH: &str = "/v2/stores";
 
@@ -176,7 +177,7 @@ impl Stores {
 
 impl Transfer {
     /// Blocks its thread, which has nothing else to do.
-    fn run(self) -> Result<(), store_transfer::Error> {
+    fn run(self) -> Result<(), crate::transfer::Error> {
         match self {
             Self::Import { pair, replace, skip_unsupported } => {
                 let options = Options { replaces: replace, skips_unsupported: skip_unsupported };

@@ -24,6 +24,8 @@
 //! | `observer` | the setting of keyspace notifications; sweeps of volatile stores |
 //! | `tracking`, `tracker` | client-side caching: of a connection; of a node |
 //! | `errors` | problems as errors of Redis |
+//!
+//! [`transfer`] imports and exports stores, as a client of this port.
 
 mod chunks;
 mod cli;
@@ -54,6 +56,7 @@ mod topology;
 mod tracker;
 mod tracking;
 mod transaction;
+pub mod transfer;
 mod waiters;
 mod work;
 

@@ -15,13 +15,13 @@ use files::objects::api::{
     SupersedeObject, TextPair, Versioning,
 };
 use futures::{TryStreamExt, stream};
-use job_runner::run_bulk;
+use gateway::job_runner::run_bulk;
 use md5::{Digest, Md5};
-use parquet_io::{Cell, Row, Table};
 use runtime::calls;
 use tasks::Priority;
 use warehouse::warehouse::api::{BATCH_BUCKET, Day, WarehouseSettings, WarehouseView};
 
+use crate::parquet_io::{Cell, Row, Table};
 use crate::part::{Next, Running, failed, offload};
 
 /// The memory that the rows of a file take when it is full, in bytes: about 150,000 small events.

@@ -11,13 +11,13 @@ use std::process::Output;
 use confine::{Limits, start_confined};
 use entity::Problem;
 use entity::digest::hex;
-use parquet_io::Table;
 use tokio::process::Child;
 use tokio::runtime::Handle;
 use warehouse::warehouse::api::Day;
 
 use crate::bucket::Bucket;
 use crate::engine::{DUCKDB_MISSING, Engine, Query, ROWS_MAX, all_tables, sql_failed, table};
+use crate::parquet_io::Table;
 use crate::part::failed;
 
 /// Address space of the process besides twice its memory: libraries, stacks, and what the allocator reserves.

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use base::zone::Zone;
 use entity::{Problem, ProblemClass};
-use parquet_io::{Cell, ColumnType, Table};
 use serde::Deserialize;
 use tokio::process::Child;
 use warehouse::warehouse::api::Day;
 
 use crate::bucket::{Bucket, File};
 use crate::event::COLUMNS;
+use crate::parquet_io::{Cell, ColumnType, Table};
 use crate::part::{Running, failed};
 use crate::snapshot::SNAPSHOTS;
 use crate::{duckdb, identity, spark};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use entity::Problem;
 use entity::id::ID_TEXT_CHARS;
-use parquet_io::Cell;
 use tasks::Shared;
 use warehouse::warehouse::api::{ListErased, WarehouseId};
 
+use crate::parquet_io::Cell;
 use crate::part::Running;
 
 /// The first so many deleted accounts.

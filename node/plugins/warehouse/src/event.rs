@@ -1,9 +1,10 @@
 //! The row of an event.
 
 use entity::{Id, Time};
-use parquet_io::ColumnType::{Integer, Text};
-use parquet_io::{Cell, ColumnType, Row};
 use warehouse::warehouse::api::Day;
+
+use crate::parquet_io::ColumnType::{Integer, Text};
+use crate::parquet_io::{Cell, ColumnType, Row};
 
 /// The columns of `events`. The id comes first, so that it can be read alone.
 pub(crate) const COLUMNS: &[(&str, ColumnType)] = &[

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use entity::Problem;
-use parquet_io::ColumnType::Text;
-use parquet_io::{Cell, ColumnType, Table};
 
 use crate::bucket::{Bucket, File};
 use crate::erased::Erased;
 use crate::loader::append;
+use crate::parquet_io::ColumnType::Text;
+use crate::parquet_io::{Cell, ColumnType, Table};
 use crate::part::Running;
 
 /// The name of the table. No query sees it.

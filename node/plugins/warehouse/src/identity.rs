@@ -10,14 +10,14 @@ use entity::{Id, Method, Permission, Problem, Refusal, data};
 use gateway::action::Action;
 use gateway::part::Mount;
 use gateway::problem::INVALID_INPUT;
-use parquet_io::ColumnType::Text;
-use parquet_io::{Cell, ColumnType, Row};
 use serde_json::Value;
 use warehouse::warehouse::api::{WarehouseError, WarehouseView};
 
 use crate::bucket::Bucket;
 use crate::erased::Erased;
 use crate::event::{Event, OWN_IDS, id_of};
+use crate::parquet_io::ColumnType::Text;
+use crate::parquet_io::{Cell, ColumnType, Row};
 use crate::part::{FAILED, Running};
 use crate::payload::NAME_BYTES_MAX;
 

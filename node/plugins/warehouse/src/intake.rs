@@ -5,13 +5,13 @@ use std::time::Duration;
 use entity::Problem;
 use files::objects::api::Condition;
 use gateway::problem::OVERLOADED;
-use parquet_io::{Row, Table};
 use tasks::Shared;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
 
 use crate::bucket::bytes_of;
 use crate::event::COLUMNS;
+use crate::parquet_io::{Row, Table};
 use crate::part::{Running, failed};
 
 /// Shortest time from one batch of a node to the next. It bounds the objects that a load has to read.

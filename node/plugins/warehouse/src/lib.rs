@@ -9,6 +9,8 @@
 //! - `engine`: runs SQL on `duckdb` or `spark`; `report`: the job of a report; `refresh`: its early runs;
 //!   `links`: which results a new link outdates; `results`: their immutable copies
 //! - `query`: the routes that answer with tables
+//!
+//! [`parquet_io`] reads and writes the files of tables.
 
 mod bucket;
 mod capture;
@@ -23,6 +25,7 @@ mod intake;
 mod latency;
 mod links;
 mod loader;
+pub mod parquet_io;
 mod part;
 mod payload;
 mod plugin;

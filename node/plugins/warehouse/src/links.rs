@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use entity::Problem;
-use parquet_io::Cell;
 use warehouse::warehouse::api::Day;
 
 use crate::bucket::{Bucket, File};
 use crate::engine::{PROBLEMS, Query};
 use crate::identity;
+use crate::parquet_io::Cell;
 use crate::part::Running;
 use crate::report::written;
 

@@ -10,7 +10,6 @@ use cluster::slots::ShardId;
 use entity::Problem;
 use files::objects::api::{Condition, ObjectList, TextPair};
 use futures::{StreamExt, TryStreamExt, stream};
-use parquet_io::{Row, Table};
 use warehouse::warehouse::api::{
     Day, LastFile, NoteLoad, RequestUpkeep, WarehouseId, WarehouseSettings, WarehouseView,
     next_file,
@@ -18,6 +17,7 @@ use warehouse::warehouse::api::{
 
 use crate::bucket::{Bucket, FULL_BYTES, File, bytes_of, note, stem};
 use crate::event::{COLUMNS, actor_of, day_of, id_of};
+use crate::parquet_io::{Row, Table};
 use crate::part::{Next, Running, failed};
 use crate::{identity, refresh, upkeep};
 

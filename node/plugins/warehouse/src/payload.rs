@@ -12,12 +12,12 @@ use bytes::Bytes;
 use entity::{Id, Problem, ProblemClass, Time};
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use gateway::problem::{BODY_TOO_LARGE, MALFORMED_JSON, UNSUPPORTED_MEDIA_TYPE};
-use parquet_io::Row;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use warehouse::warehouse::api::Day;
 
 use crate::event::{Event, OWN_IDS};
+use crate::parquet_io::Row;
 use crate::repair::repaired;
 
 /// Longest body, also after inflating, in bytes. The clients of `PostHog` fill 5 MiB with events.

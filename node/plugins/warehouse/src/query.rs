@@ -15,13 +15,13 @@ use gateway::admission::Credentials;
 use gateway::outline::Outline;
 use gateway::part::Mount;
 use gateway::problem::{INVALID_INPUT, NOT_FOUND, OVERLOADED};
-use parquet_io::{Cell, ColumnType, Table};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use warehouse::warehouse::api::{Day, ReadSqlReport, ReportError, WarehouseError, WarehouseId};
 
 use crate::bucket::{bytes_of, note};
 use crate::engine::{ANSWER_BYTES_MAX, PROBLEMS, Query, ROWS_MAX, tables, too_large};
+use crate::parquet_io::{Cell, ColumnType, Table};
 use crate::part::{FAILED, Running, failed, offload};
 use crate::report::{REPORT, fingerprint};
 

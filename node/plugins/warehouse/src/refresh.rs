@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use entity::{Problem, Time};
-use parquet_io::Row;
 use warehouse::warehouse::api::{
     Day, HOURLY, ListSqlReports, RunSqlReport, WarehouseId, WarehouseView,
 };
 
+use crate::parquet_io::Row;
 use crate::part::{Next, Running};
 
 /// Shortest pause between two early runs, in seconds.

@@ -9,8 +9,7 @@ use base::zone::Zone;
 use entity::digest::{hex, sha256};
 use entity::{Id, Problem, Refusal};
 use files::objects::api::{Condition, TextPair};
-use job_runner::{Failure, Job};
-use parquet_io::{Cell, Table};
+use gateway::job_runner::{Failure, Job};
 use warehouse::warehouse::api::{
     Day, NoteRun, ReadSqlReport, ReportError, SetSqlReport, WarehouseError, WarehouseId,
     WarehouseSettings,
@@ -19,6 +18,7 @@ use warehouse::warehouse::api::{
 use crate::bucket::{Bucket, File, note};
 use crate::engine::{PROBLEMS, Query, sql_failed, tables};
 use crate::links::Links;
+use crate::parquet_io::{Cell, Table};
 use crate::part::Running;
 use crate::{results, spark, upkeep};
 

@@ -9,8 +9,6 @@ use base::accounts::api::{Accounts, UserId};
 use cluster::slots::ShardId;
 use entity::{Data, Key, Kind, Problem, Table as _};
 use files::objects::api::Condition;
-use parquet_io::ColumnType::{Integer, Text};
-use parquet_io::{Cell, ColumnType, Row, Table};
 use runtime::led::{self, Scan};
 use social::follows::api::Followers;
 use social::follows::{Follows, Since};
@@ -20,6 +18,8 @@ use warehouse::warehouse::api::{Day, NoteSnapshot, WarehouseId, WarehouseSetting
 
 use crate::bucket::{FULL_BYTES, bytes_of, stem};
 use crate::event::milliseconds;
+use crate::parquet_io::ColumnType::{Integer, Text};
+use crate::parquet_io::{Cell, ColumnType, Row, Table};
 use crate::part::{Next, Running, failed};
 
 /// A table of snapshots.

@@ -12,11 +12,11 @@ use std::process::{Output, Stdio};
 
 use entity::Problem;
 use entity::digest::hex;
-use parquet_io::{ColumnType, Table};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use crate::engine::{Engine, Query, ROWS_MAX, SPARK_MISSING, all_tables, sql_failed, table};
+use crate::parquet_io::{ColumnType, Table};
 use crate::part::{failed, offload};
 
 /// They follow those of the operator. Without a metastore and without SQL on files, a query has only our tables.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use entity::Problem;
 use files::objects::api::Condition;
-use parquet_io::{Cell, Table};
 use warehouse::warehouse::api::{
     Day, ListSqlReports, NoteUpkeep, ReadWarehouse, RunSqlReport, WarehouseId, WarehouseSettings,
 };
@@ -13,6 +12,7 @@ use crate::bucket::{Bucket, File};
 use crate::erased::Erased;
 use crate::event::actor_of;
 use crate::identity::ErasedIds;
+use crate::parquet_io::{Cell, Table};
 use crate::part::Running;
 use crate::snapshot::SNAPSHOTS;
 use crate::{handles, identity, results};

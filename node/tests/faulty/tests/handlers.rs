@@ -7,8 +7,8 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use local_cluster::{DevCluster, SMALL, Signal};
 use serde_json::Value;
+use testkit::local_cluster::{DevCluster, SMALL, Signal};
 use testkit::{folder, matching, wait_until};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_faulty");

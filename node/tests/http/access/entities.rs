@@ -1,6 +1,6 @@
 //! `roost call` and `roost inspect` on the kinds of an application: results, scopes, audit entries and credentials.
 //!
-//! Covers: `client`, `cluster`, `entity`, `operator`, `web`.
+//! Covers: `client`, `cluster`, `entity`, `operator`, `web-app`.
 
 use std::time::Duration;
 

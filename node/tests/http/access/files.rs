@@ -1,6 +1,6 @@
 //! Files follow the posts and messages that show them, and take-downs, at every address.
 //!
-//! Covers: `chat`, `media`, `moderation`, `posts`, `streaming`, `uploads`, `videos`.
+//! Covers: `chat`, `media`, `moderation`, `posts`, `videos`.
 
 use std::time::Duration;
 

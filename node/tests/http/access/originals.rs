@@ -1,6 +1,6 @@
 //! Other users learn from no picture or video where it was taken.
 //!
-//! Covers: `images`, `pictures`, `streaming`, `uploads`, `videos`.
+//! Covers: `images`, `media`, `videos`.
 
 use std::io::Cursor;
 

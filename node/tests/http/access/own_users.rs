@@ -1,6 +1,6 @@
 //! An application's own users: external ids, short tokens, acting for a user, JWTs, and the caller's own session.
 //!
-//! Covers: `accounts`, `audit`, `authentication`, `centrifugo`, `gateway`, `uploads`.
+//! Covers: `accounts`, `audit`, `authentication`, `centrifugo`, `gateway`, `media`.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! The mail address of an account and the reset of its password, with a real mail server.
 //!
-//! Covers: `accounts`, `notifications`, `senders`, `web`.
+//! Covers: `accounts`, `notifications`, `senders`, `web-app`.
 
 use std::process::Stdio;
 

@@ -1,7 +1,7 @@
 //! The gateway of a whole node, in front of real servers, and with real clients, providers and authorities.
 //!
-//! Covers: `acme`, `api_keys`, `balancer`, `certificates`, `flags`, `identities`, `jwt`, `ofrep`, `oidc`, `outbound`.
-//! Covers: `proxy`, `upstreams`, `waf`.
+//! Covers: `acme`, `api_keys`, `certificates`, `flags`, `identities`, `jwt`, `ofrep`, `oidc`, `outbound`, `proxy`.
+//! Covers: `proxy`, `upstreams`.
 
 mod access;
 mod balancing;

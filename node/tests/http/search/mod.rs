@@ -1,6 +1,6 @@
 //! Search and suggestions. `queries`, `access` and `suggestions` run on the embedded engine, and in `external` on `OpenSearch`.
 //!
-//! Covers: `search-index`, `search-view`.
+//! Covers: `search-plugin`, `search-view`.
 
 mod access;
 mod asking;

@@ -1,6 +1,6 @@
 //! Traces and logs of a whole node, with OpenTelemetry's SDKs and with bad input.
 //!
-//! Covers: `otlp`, `telemetry`.
+//! Covers: `telemetry`.
 
 mod bad_input;
 mod operator;

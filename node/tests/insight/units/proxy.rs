@@ -25,8 +25,8 @@ mod cli {
 mod compression {
     use axum::http::header::{ACCEPT_ENCODING, CONTENT_TYPE, ETAG, IF_MATCH, IF_NONE_MATCH};
     use axum::http::{Request, Response, StatusCode};
-    use http_cache::Body;
     use proxy::compression::Negotiation;
+    use proxy::http_cache::Body;
 
     #[test]
     fn client_and_server_each_see_their_own_etag() {
@@ -65,8 +65,8 @@ mod edge_cache {
     use axum::response::Response;
     use boot::world;
     use http_body_util::BodyExt;
-    use http_cache::{Cache, Setup};
     use proxy::edge_cache::within;
+    use proxy::http_cache::{Cache, Setup};
 
     #[tokio::test]
     async fn responses_of_functions_are_cached() {
@@ -184,7 +184,7 @@ mod settings {
 
 mod shared_invalidations {
     use entity::Offset;
-    use http_cache::Purge;
+    use proxy::http_cache::Purge;
     use proxy::shared::invalidations::Invalidations;
 
     #[test]

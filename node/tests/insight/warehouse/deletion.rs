@@ -1,15 +1,15 @@
 //! What a user has deleted is in no route, channel, export, log or file of the warehouse.
 //!
-//! Covers: `erasure`.
+//! Covers: `maintenance`.
 
 use std::fs::{self, File};
 
-use parquet_io::Table;
 use rig::{User, ask};
 use serde_json::{Value, json};
 use testkit::{curl_signed, folder, matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use warehouse_plugin::parquet_io::Table;
 
 use super::lake::Lake;
 

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use entity::digest::sha256;
 use files::objects::api::{NewBody, ObjectPlace, PutObject, StorageId};
-use parquet_io::ColumnType::{Integer, Text};
-use parquet_io::{Cell, Table};
 use rig::quick;
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, matching, tool, until_within};
 use warehouse::warehouse::api::{BATCH_BUCKET, Day};
+use warehouse_plugin::parquet_io::ColumnType::{Integer, Text};
+use warehouse_plugin::parquet_io::{Cell, Table};
 
 use super::lake::Lake;
 

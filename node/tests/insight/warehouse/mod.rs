@@ -1,6 +1,6 @@
 //! The warehouse of a whole node, with the clients of `PostHog` and Segment, `pyarrow`, `DuckDB` and Spark.
 //!
-//! Covers: `parquet-io`, `warehouse`, `warehouse-plugin`.
+//! Covers: `warehouse`, `warehouse-plugin`.
 
 mod capture;
 mod clients;

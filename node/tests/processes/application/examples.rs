@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Write;
 use std::path::PathBuf;
 
-use local_cluster::{Process, command};
+use testkit::local_cluster::{Process, command};
 use testkit::{ROOT, matching, program, tool, wait_until};
 
 use super::transcript;

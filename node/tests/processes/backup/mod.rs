@@ -1,6 +1,6 @@
 //! Backups, and the clusters that are made of them or of the folders that are left.
 //!
-//! Covers: `backup`, `partial-restore`.
+//! Covers: `backup`, `maintenance`.
 
 mod drill;
 mod folders;

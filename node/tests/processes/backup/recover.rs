@@ -5,8 +5,8 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use local_cluster::{Process, SMALL, command};
 use serde_json::{Value, json};
+use testkit::local_cluster::{Process, SMALL, command};
 use testkit::{program, wait_until};
 
 use super::restore::{alone, files, flip, lose};

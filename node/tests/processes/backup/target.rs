@@ -6,8 +6,8 @@ use std::process::Output;
 
 use boot::world;
 use entity::Time;
-use local_cluster::command;
 use serde_json::Value;
+use testkit::local_cluster::command;
 use testkit::{curl_signed, matching, program, wait_until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

@@ -14,11 +14,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread::sleep;
 
-use chance::Rng;
-use local_cluster::{Process, Signal, command};
 use serde_json::json;
 use testkit::http::ask;
+use testkit::local_cluster::{Process, Signal, command};
 use testkit::{TIMEOUT, by_day_or_night, folder, program, variable, wait_until};
+use workload::chance::Rng;
 
 use crate::cluster::Cluster;
 

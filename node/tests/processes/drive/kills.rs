@@ -8,11 +8,11 @@ use std::process::{Command, Stdio};
 use std::thread::sleep;
 
 use actors::drive::api::BlockHash;
-use chance::Rng;
-use local_cluster::Process;
+use testkit::local_cluster::Process;
 use testkit::program;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
+use workload::chance::Rng;
 
 use crate::author::Author;
 use crate::client::Client;

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::PathBuf;
 
-use local_cluster::{Process, Signal, command};
 use rcgen::generate_simple_self_signed;
 use redis::{Client, Cmd, FromRedisValue, RedisResult, cmd};
+use testkit::local_cluster::{Process, Signal, command};
 use testkit::{folder, tool, wait_until};
 
 use crate::machines::host;

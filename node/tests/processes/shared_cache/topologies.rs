@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use local_cluster::{Process, command};
 use redis::{Client, FromRedisValue, RedisResult, cmd};
+use testkit::local_cluster::{Process, command};
 use testkit::{folder, tool, wait_until};
 
 use super::site::Site;

@@ -1,5 +1,5 @@
 // Finds the links, mentions and hashtags of a text. The server has the same rules, with their reasons, in
-// actors/markup/src; both are tested with the cases in that folder.
+// actors/social/src/posts/markup; both are tested with the cases in that folder.
 
 /** `value` is the address of a link, the handle, or the normal form of the tag. */
 export type Mark = { kind: 'link' | 'mention' | 'tag'; start: number; end: number; value: string };

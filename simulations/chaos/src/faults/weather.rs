@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chance::Odds;
+use workload::chance::Odds;
 
 use crate::cluster::Ground;
 use crate::error::ChaosError;

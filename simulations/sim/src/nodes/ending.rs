@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use chance::Rng;
 use cluster::executor::Status;
 use cluster::meta::Member;
 use cluster::request::Answer;
@@ -18,6 +17,7 @@ use raft::group::Group;
 use runtime::client::Client;
 use tokio::runtime::Runtime;
 use tokio::task::LocalSet;
+use workload::chance::Rng;
 use workload::{Asked, Call};
 
 use super::cluster::{Phase, World};

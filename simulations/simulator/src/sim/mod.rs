@@ -60,9 +60,9 @@ mod test_cluster;
 mod view;
 
 pub use base::jobs::api::{Ending, FailedAttempt, TakenJob};
-pub use chance::Rng;
 pub use history::History;
 pub use simulation::Simulation;
 pub use test_cluster::TestCluster;
 pub use view::View;
+pub use workload::chance::Rng;
 pub use workload::{Call, model};

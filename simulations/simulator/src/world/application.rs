@@ -3,10 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use chance::{Odds, Rng};
 use cluster::executor::Knobs;
 use entity::Time;
 use workload::Call;
+use workload::chance::{Odds, Rng};
 
 use super::cluster::{BEGINNING, Phase, World, shard_id};
 use super::event::Event;

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use chance::Odds;
 use cluster::limits::{COMMAND_AGE_MAX, IDEMPOTENCY_KEY_TTL};
 use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
 use cluster::sender::Sent;
@@ -11,6 +10,7 @@ use cluster::slots::ShardId;
 use entity::digest::sha256;
 use entity::registry::Outcome;
 use entity::{Durability, Id, Time};
+use workload::chance::Odds;
 use workload::{Call, Done};
 
 use super::cluster::{BEGINNING, Phase, World};

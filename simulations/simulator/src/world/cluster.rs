@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chance::Rng;
 use cluster::executor::{Executor, Knobs, Output, Setup};
 use cluster::ledger::Ledger;
 use cluster::memory::Reads;
@@ -13,6 +12,7 @@ use cluster::sender::Sender;
 use cluster::slots::{Directory, ShardId};
 use entity::registry::Registry;
 use entity::{Release, Time};
+use workload::chance::Rng;
 
 use super::backup::ShardCopy;
 use super::clients::Pending;

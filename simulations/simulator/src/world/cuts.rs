@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use chance::Rng;
 use cluster::backup::{Cut, earliest_cut};
 use cluster::envelope::Envelope;
 use cluster::record::{Fence, Record, Write};
 use cluster::slots::ShardId;
 use cluster::storage::{self, Class};
 use entity::{Data, Time};
+use workload::chance::Rng;
 
 use super::watch::LinkIn;
 use crate::finding::{Finding, Oracle};

@@ -5,13 +5,13 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chance::Rng;
 use cluster::ledger::{Completion, Fetched, Ledger};
 use cluster::memory::{Fate, MemoryShard, Reads};
 use cluster::record::{Fence, Record};
 use cluster::storage;
 use entity::Time;
 use entity::transaction::{Range, Read, Want};
+use workload::chance::Rng;
 
 use super::plan::Faults;
 use super::sabotage::Sabotage;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use chance::Rng;
 use cluster::memory::Reads;
+use workload::chance::Rng;
 
 use super::cluster::{Phase, World};
 use super::event::{Event, Fault};

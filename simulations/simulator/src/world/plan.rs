@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use chance::{Odds, Rng};
 use cluster::executor::Knobs;
 use cluster::memory::CompletionOrder;
+use workload::chance::{Odds, Rng};
 
 use super::sabotage::Sabotage;
 use crate::overrides::Overrides;

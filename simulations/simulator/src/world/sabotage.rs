@@ -1,8 +1,8 @@
 //! Sabotage: faults that a correct system cannot survive, each of which the oracles have to detect.
 
-use chance::Odds;
 use cluster::storage::Class;
 use serde::{Deserialize, Serialize};
+use workload::chance::Odds;
 
 /// What is broken on purpose.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]

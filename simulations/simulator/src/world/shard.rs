@@ -3,12 +3,12 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 
-use chance::Rng;
 use cluster::executor::{Executor, Input, Output, Setup};
 use cluster::ledger::Completion;
 use cluster::memory::MemoryShard;
 use cluster::request::{Answer, Request, RequestId, Verb};
 use entity::Time;
+use workload::chance::Rng;
 
 use super::desk::{Desk, Ends};
 use super::plan::Faults;

@@ -1,7 +1,7 @@
 //! Requests, answers and envelopes on their way.
 
-use chance::Odds;
 use cluster::executor::Input;
+use workload::chance::Odds;
 
 use super::cluster::{World, shard_id};
 use super::event::{Event, Parcel};

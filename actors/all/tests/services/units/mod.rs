@@ -13,6 +13,7 @@ mod jobs;
 mod limits;
 mod links;
 mod lone;
+mod markup;
 mod media;
 mod notifications;
 mod objects;

@@ -1,7 +1,7 @@
 //! Unit tests of the service `recommendations`.
 
 mod audience {
-    use recommend::recommendations::api::{Audience, Taste};
+    use discovery::recommendations::api::{Audience, Taste};
 
     #[test]
     fn lift_is_the_smoothed_ratio_of_observed_to_expected_viewers() {
@@ -24,8 +24,8 @@ mod audience {
 mod heat {
     use std::time::Duration;
 
+    use discovery::recommendations::api::Heat;
     use entity::Time;
-    use recommend::recommendations::api::Heat;
 
     #[test]
     fn views_add_up_and_decay() {

@@ -3,8 +3,8 @@
 mod score {
     use std::time::Duration;
 
+    use discovery::trends::score::{Score, TREND_POINTS_MIN};
     use entity::Time;
-    use trends::trends::score::{Score, TREND_POINTS_MIN};
 
     fn after(hours: u64) -> Time {
         Time(1_800_000_000_000_000) + Duration::from_hours(hours)
@@ -39,10 +39,10 @@ mod score {
 
 mod subject {
     use base::accounts::api::UserId;
+    use discovery::trends::api::Subject;
+    use discovery::trends::subject::NoSubject;
     use entity::Key;
     use social::posts::api::{PostId, PostRef};
-    use trends::trends::api::Subject;
-    use trends::trends::subject::NoSubject;
 
     #[test]
     fn keys_and_texts_name_one_subject() {

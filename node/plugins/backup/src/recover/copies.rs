@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-use blob_replication::read_copy;
+use blob_store::replication::read_copy;
 use blob_store::{BlobName, BlobStore, ByteStream};
 use boot::stopped::UNREADABLE;
 use config::Config;

@@ -8,7 +8,7 @@ use entity::digest::hex;
 use entity::{Id, Problem, Time};
 use files::objects::api::{Condition, ObjectHeaders, ObjectPlace, PutObject, StorageId};
 use futures::stream;
-use job_runner::Failure;
+use gateway::job_runner::Failure;
 use md5::{Digest, Md5};
 use runtime::client::Client;
 use web_pages::Warc;

@@ -14,8 +14,8 @@ use crawler::crawls::api::{
     Validators,
 };
 use entity::{Command, Id, Kind, Query};
+use gateway::job_runner::{Failure, Job};
 use http::header::{IF_MODIFIED_SINCE, IF_NONE_MATCH, RETRY_AFTER};
-use job_runner::{Failure, Job};
 use outbound::FetchError;
 use runtime::calls;
 use runtime::client::Client;
@@ -178,7 +178,7 @@ impl Batch<'_> {
                     archive.add(&fetch, now);
                     archive
                 };
-                self.archive = Some(job_runner::run_bulk(self.client, add).await?);
+                self.archive = Some(gateway::job_runner::run_bulk(self.client, add).await?);
             }
             let result = self.read(link, &fetch).await?;
             self.results.push(result);

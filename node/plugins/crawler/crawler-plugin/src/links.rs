@@ -6,7 +6,7 @@ use crawler::crawls::api::{
     AddLinks, CrawlId, CrawlScope, CrawlSettings, HostName, Link, PageNote, WantTurns, fingerprint,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use job_runner::Failure;
+use gateway::job_runner::Failure;
 use runtime::client::Client;
 use web_pages::{is_trap, normalize, pattern};
 

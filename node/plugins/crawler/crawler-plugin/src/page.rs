@@ -7,9 +7,9 @@ use crawler::crawls::api::{
     fingerprint,
 };
 use entity::Id;
+use gateway::job_runner::{Failure, run_bulk};
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, ETAG, LAST_MODIFIED};
-use job_runner::{Failure, run_bulk};
 use web_pages::Page;
 
 use crate::batch::{Batch, ask, failed};

@@ -7,10 +7,10 @@ use blobs::ObjectClient;
 use config::{Config, Section, SettingError};
 use crawler::crawls::api::batches_queue;
 use crawler::previews::api::previews_queue;
+use gateway::job_runner::Worker;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::picture_memory::PictureMemory;
 use http::HeaderValue;
-use job_runner::Worker;
 use outbound::{Egress, Guard};
 use serde::Deserialize;
 

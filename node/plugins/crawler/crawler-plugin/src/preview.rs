@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use crawler::previews::api::{PICTURE_BYTES_MAX, PreviewJob, PreviewPicture, StorePreview};
+use gateway::job_runner::{Failure, Job, JobHandle};
 use gateway::picture_memory::PictureMemory;
 use http::header::{CONTENT_TYPE, COOKIE, SET_COOKIE};
 use images::{Output, Picture, Shape, decoding_bytes};
-use job_runner::{Failure, Job, JobHandle};
 use tokio::task::spawn_blocking;
 use web_pages::{Page, file_name, normalize, oembed};
 

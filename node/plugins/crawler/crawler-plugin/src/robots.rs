@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use crawler::crawls::api::{HostFailure, ROBOTS_BYTES_MAX, StoreRobots, Validators};
-use job_runner::Failure;
+use gateway::job_runner::Failure;
 use web_pages::Robots;
 
 use crate::batch::{Batch, call, host_failure};

@@ -5,7 +5,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use drive::drive::api::{DriveError, Lock, LockPath, RefreshLock, ShareKey, Unlock};
 use entity::{Id, Problem, Refusal, Time};
-use uploads::ascii;
+use media::uploads::ascii;
 
 use super::request::{BAD_REQUEST, Dav, href, malformed};
 use super::xml;

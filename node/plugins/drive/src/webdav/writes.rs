@@ -13,7 +13,7 @@ use entity::operation::NOT_FINALIZED;
 use entity::{Problem, ProblemClass, Refusal, Time};
 use futures::{StreamExt, TryStreamExt, stream};
 use gateway::problem::{UNSUPPORTED_MEDIA_TYPE, after_change};
-use uploads::ascii;
+use media::uploads::ascii;
 
 use super::request::{Dav, METHOD, malformed};
 use crate::content::check_whole;

@@ -8,10 +8,10 @@ use edge::certificates::api::{
     ReportOrder,
 };
 use edge::upstreams::api::CatalogId;
+use gateway::job_runner::{Failure, Job};
 use instant_acme::{
     AuthorizationStatus, ChallengeType, KeyAuthorization, Order, OrderStatus, RetryPolicy,
 };
-use job_runner::{Failure, Job};
 use rcgen::{CertificateParams, CustomExtension, DistinguishedName, KeyPair};
 use runtime::calls::{ask, call};
 use rustls::pki_types::CertificateDer;

@@ -7,10 +7,10 @@ use axum::response::IntoResponse;
 use config::{Config, Section, SettingError};
 use edge::certificates::api::orders_queue;
 use gateway::certificates::HttpsHosts;
+use gateway::job_runner::Worker;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::NOT_FOUND;
 use instant_acme::ChallengeType;
-use job_runner::Worker;
 use outbound::Egress;
 
 use crate::authority::Authority;

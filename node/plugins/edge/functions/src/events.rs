@@ -15,7 +15,7 @@ use edge::json::AnyJson;
 use edge::upstreams::api::CatalogId;
 use entity::{Id, Offset, Problem, Time};
 use futures::future::join_all;
-use job_runner::{Failure, Job};
+use gateway::job_runner::{Failure, Job};
 use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
 use runtime::led::{self, Consumer};

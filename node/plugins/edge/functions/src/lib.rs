@@ -8,6 +8,8 @@
 //! - `messages`: HTTP messages to and from a function
 //! - `events`: consumer that makes jobs of events
 //! - `journal`: log and metrics of calls
+//!
+//! [`webhooks`] is a plugin of its own: it sends events, and has functions check writes.
 
 mod deploy;
 mod events;
@@ -18,6 +20,7 @@ mod namespace;
 mod part;
 mod plugin;
 mod runner;
+pub mod webhooks;
 
 pub use part::FunctionsPart;
 pub use plugin::plugin;

@@ -9,10 +9,10 @@ use http::header::CONTENT_LENGTH;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, StreamBody};
-use http_cache::BodyError;
 use hyper::body::{Body as _, Frame, Incoming};
 use hyper::ext::ReasonPhrase;
 use isolate::{Body, CHUNK_BYTES_MAX};
+use proxy::http_cache::BodyError;
 
 /// A body from a function.
 pub(crate) type Outgoing = UnsyncBoxBody<Bytes, io::Error>;
@@ -30,7 +30,7 @@ const FRAMING: [&str; 8] = [
 ];
 
 pub(crate) async fn to_function(
-    request: Request<http_cache::Body>,
+    request: Request<proxy::http_cache::Body>,
 ) -> Result<isolate::Request, String> {
     let (head, body) = request.into_parts();
     let (method, url) = (head.method.to_string(), head.uri.to_string());
@@ -42,13 +42,13 @@ pub(crate) async fn to_function(
 pub(crate) fn from_function(
     response: isolate::Response,
     is_head: bool,
-) -> Result<Response<http_cache::Body>, String> {
+) -> Result<Response<proxy::http_cache::Body>, String> {
     let claimed = response.headers.iter().find(|it| is_head && CONTENT_LENGTH == *it.0);
     let claimed = claimed.and_then(|it| it.1.parse::<u64>().ok());
     let (body, length) = outgoing(response.body);
     let length = claimed.or(length.filter(|it| *it > 0));
     let body = body.map_err(BodyError::from).boxed_unsync();
-    let mut made = Response::new(if is_head { http_cache::body("") } else { body });
+    let mut made = Response::new(if is_head { proxy::http_cache::body("") } else { body });
     *made.status_mut() = response.status.try_into().map_err(|_range| "The status is invalid.")?;
     *made.headers_mut() = header_map(response.headers)?;
     made.headers_mut().extend(length.map(|it| (CONTENT_LENGTH, it.into())));
@@ -84,7 +84,7 @@ pub(crate) async fn from_web(response: Response<Incoming>) -> Result<isolate::Re
 }
 
 /// Reads a body that is known to be short, so that it reaches the process in one frame with its head.
-fn incoming(body: http_cache::Body) -> BoxFuture<'static, Result<Body, String>> {
+fn incoming(body: proxy::http_cache::Body) -> BoxFuture<'static, Result<Body, String>> {
     let length = body.size_hint().exact();
     let chunks = body.into_data_stream().map(|it| it.map(Vec::from).map_err(|it| it.to_string()));
     if length.is_some_and(|it| it <= CHUNK_BYTES_MAX as u64) {

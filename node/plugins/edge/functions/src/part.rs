@@ -6,8 +6,8 @@ use std::time::Duration;
 use config::{Config, Section, SettingError};
 use edge::functions::api::calls_queue;
 use futures::FutureExt;
+use gateway::job_runner::Worker;
 use gateway::part::{Mount, OpenError, Part};
-use job_runner::Worker;
 use outbound::{Egress, Functions, Guard};
 use serde::Deserialize;
 

@@ -14,10 +14,10 @@ use entity::sealing::{LOCKED, is_sealed};
 use entity::{Caller, Operating, Problem, ProblemClass, Refusal, Stop};
 use gateway::Gateway;
 use gateway::driver::Drive;
-use http_cache::Body;
+use gateway::job_runner::Job;
 use isolate::{Binding, Call, Failure, Host, Pool, Script};
-use job_runner::Job;
 use outbound::WebClient;
+use proxy::http_cache::Body;
 use runtime::calls::ask_recent;
 use tasks::Shared;
 use tokio::sync::oneshot;
@@ -102,15 +102,21 @@ impl Runner {
         }
     }
 
-    pub(crate) async fn run_job(self: Arc<Self>, job: Job) -> Result<(), job_runner::Failure> {
+    pub(crate) async fn run_job(
+        self: Arc<Self>,
+        job: Job,
+    ) -> Result<(), gateway::job_runner::Failure> {
         let Some(FunctionJob { function, cause, body }) =
             read_call(&self.gateway.client, &job).await?
         else {
             return Ok(());
         };
-        let loaded =
-            self.load(&function, None).await.map_err(|it| job_runner::Failure::retry(it.detail))?;
-        let gone = || job_runner::Failure::Permanent(format!("there is no function {function}"));
+        let loaded = self
+            .load(&function, None)
+            .await
+            .map_err(|it| gateway::job_runner::Failure::retry(it.detail))?;
+        let gone =
+            || gateway::job_runner::Failure::Permanent(format!("there is no function {function}"));
         let (id, at_ms) = (job.id.to_string(), job.id.0.time().0 / 1_000);
         let call = match body.map(|it| it.text().to_owned()) {
             Some(json) => Call::Queue { queue: cause, id, attempts: job.attempt, at_ms, json },

@@ -9,10 +9,6 @@ use std::time::Duration;
 use axum::http::header::{CONTENT_LENGTH, HOST, TRANSFER_ENCODING};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Request, Response, StatusCode};
-use balancer::{
-    Analysis, BreakerPolicy, Lease, Member, NoServer, Outcome, Policy, Pool, RetryBudget,
-    Selection, ServerStatus,
-};
 use edge::upstreams::api::{
     FUNCTION_SCHEME, HealthCheck, SetUpstream, UpstreamProtocol, UpstreamServer,
 };
@@ -20,7 +16,6 @@ use entity::{Offset, Problem};
 use futures::future::join_all;
 use gateway::metrics::Metrics;
 use http_body_util::BodyExt;
-use http_cache::Body;
 use hyper::body::Body as _;
 use outbound::{Egress, Functions};
 use runtime::client::Client;
@@ -29,9 +24,14 @@ use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
+use crate::balancer::{
+    Analysis, BreakerPolicy, Lease, Member, NoServer, Outcome, Policy, Pool, RetryBudget,
+    Selection, ServerStatus,
+};
 use crate::bodies::{Download, Upload};
 use crate::client::{UpstreamClient, client};
 use crate::headers::is_encoded;
+use crate::http_cache::Body;
 use crate::tcp;
 use crate::traffic::Traffic;
 

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt, TryFutureExt};
 use http_body_util::{BodyExt, Collected, Limited};
-use http_cache::{Body, BodyError};
 use hyper::body::{Body as HttpBody, Bytes, Frame, SizeHint};
 use tasks::Shared;
 use tokio::sync::oneshot;
@@ -15,6 +14,7 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
 use crate::backend::InFlight;
+use crate::http_cache::{Body, BodyError};
 
 /// The body of a request. Clones share it, so an attempt that has read nothing leaves it to the next.
 #[derive(Clone, Default)]

@@ -10,12 +10,12 @@ use axum::http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Versio
 use edge::upstreams::api::UpstreamProtocol;
 use gateway::early_hints::EarlyHints;
 use http_body_util::BodyExt;
-use http_cache::{Body, BodyError};
 use hyper::body::Body as _;
 use outbound::{ConnectionPool, Egress, PoolOptions, SocketPool, UnixSocket};
 use tasks::Shared;
 
 use crate::bodies::Upload;
+use crate::http_cache::{Body, BodyError};
 use crate::pool::Http1Pool;
 
 /// How long a server may take to accept a connection.

@@ -14,9 +14,10 @@ use axum::http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use http_body_util::BodyExt;
-use http_cache::rules::headers::{combined, members};
-use http_cache::{Body, BodyError};
 use hyper::body::{Body as HttpBody, Bytes, Frame};
+
+use crate::http_cache::rules::headers::{combined, members};
+use crate::http_cache::{Body, BodyError};
 
 /// Shortest body that is compressed, in bytes. A shorter one fits a packet anyway.
 const BYTES_MIN: u64 = 1024;

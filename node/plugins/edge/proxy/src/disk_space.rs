@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use http_cache::Cache;
 use tasks::NodeContext;
+
+use crate::http_cache::Cache;
 
 /// Poll interval for free disk space.
 const PERIOD: Duration = Duration::from_secs(1);

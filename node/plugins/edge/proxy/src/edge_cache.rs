@@ -11,10 +11,10 @@ use config::Config;
 use futures::FutureExt;
 use gateway::part::OpenError;
 use http_body_util::BodyExt;
-use http_cache::{Body, Cache, Counts, Disk, Origin, OriginError, SecondTier, Setup};
 use runtime::client::Client;
 
 use crate::disk_space::keep_free;
+use crate::http_cache::{Body, Cache, Counts, Disk, Origin, OriginError, SecondTier, Setup};
 use crate::purges::follow;
 use crate::shared::{SharedCache, SharedCounts};
 

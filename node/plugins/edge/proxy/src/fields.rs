@@ -14,13 +14,13 @@ use futures::TryStreamExt;
 use gateway::adapter::AdapterRequest;
 use gateway::json::depth;
 use gateway::problem::{BODY_INCOMPLETE, BODY_TOO_LARGE, MALFORMED_JSON, UNSUPPORTED_MEDIA_TYPE};
-use http_cache::Body;
 use hyper::body::Body as _;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Error, from_slice, from_str};
 use tokio::time::timeout;
 
 use crate::bodies::read_whole;
+use crate::http_cache::Body;
 
 /// Longest body, in bytes: it is held in memory.
 const BYTES_MAX: usize = 4 << 20;
@@ -89,10 +89,10 @@ pub(crate) async fn rewrite_response(
         head.headers.remove(name);
     }
     if bytes.is_empty() {
-        return Ok(Response::from_parts(head, http_cache::empty()));
+        return Ok(Response::from_parts(head, crate::http_cache::empty()));
     }
     let text = rewrite(&bytes, &route.response_fields)?;
-    Ok(Response::from_parts(head, http_cache::body(text)))
+    Ok(Response::from_parts(head, crate::http_cache::body(text)))
 }
 
 fn is_json(headers: &HeaderMap) -> bool {

@@ -1,12 +1,12 @@
 //! Metrics of the edge cache, and its figures for the console.
 
 use gateway::metrics::{add, as_float};
-use http_cache::{Counts, Traffic};
 use prometheus::proto::MetricFamily;
 use prometheus::{GaugeVec, IntCounterVec, IntGauge, Opts, Registry};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::http_cache::{Counts, Traffic};
 use crate::shared::SharedCounts;
 
 /// What the cache has done and has, for Prometheus.

@@ -30,11 +30,11 @@ use tasks::Shared;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout, timeout_at};
-use waf::{BODY_BYTES_MAX, Exceptions, Excerpt, Finding, Rules};
 
 use crate::routes::Route;
 use crate::settings::GATEWAY;
 use crate::spool::{Spool, SpoolSpace};
+use crate::waf::{BODY_BYTES_MAX, Exceptions, Excerpt, Finding, Rules};
 
 /// Longest form with its files on a route that blocks, in bytes. It waits on the disk for its verdict.
 const UPLOAD_BYTES_MAX: usize = 1 << 30;
@@ -292,7 +292,7 @@ impl Firewall {
 
 impl Inspection {
     fn run(&self, excerpt: Option<&Excerpt>) -> Finding {
-        let request = waf::Request {
+        let request = crate::waf::Request {
             client: self.client,
             method: self.method.as_str(),
             target: self.uri.path_and_query().map_or("/", |it| it.as_str()),
@@ -341,7 +341,7 @@ impl HttpBody for Tee {
 fn excerpt_for(headers: &HeaderMap) -> Result<Option<Excerpt>, Problem> {
     let mut types = headers.get_all(CONTENT_TYPE).iter();
     let first = types.next().and_then(|it| it.to_str().ok());
-    if !waf::inspects_body(first) && types.next().is_none() {
+    if !crate::waf::inspects_body(first) && types.next().is_none() {
         return Ok(None);
     }
     if headers.contains_key(CONTENT_ENCODING) {

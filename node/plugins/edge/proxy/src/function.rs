@@ -4,12 +4,12 @@ use axum::http::header::HOST;
 use axum::http::request::Parts;
 use axum::http::{Request, Response, Uri};
 use http_body_util::BodyExt;
-use http_cache::Body;
 use tokio::time::timeout;
 
 use crate::backend::{Backend, Failure, seconds};
 use crate::bodies::Upload;
 use crate::headers::REAL_IP;
+use crate::http_cache::Body;
 
 impl Backend {
     pub(crate) async fn call_function(

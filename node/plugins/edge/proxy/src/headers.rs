@@ -13,9 +13,9 @@ use cluster::request::Trace;
 use edge::upstreams::api::{HeaderRule, IDENTITY_HEADERS};
 use gateway::middleware::{REQUEST_ID, propagate};
 use gateway::peer::Peer;
-use http_cache::rules::headers::{combined, members, remove_of_connection};
 
 use crate::access::{Identity, SECRET_PREFIX};
+use crate::http_cache::rules::headers::{combined, members, remove_of_connection};
 use crate::routes::{Route, host_name};
 
 /// What servers believe because the proxy says it. Many of them read `_` as `-`.

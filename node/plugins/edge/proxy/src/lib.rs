@@ -31,9 +31,12 @@
 //! | `shared`       | the shared cache: Redis or Valkey as a second tier          |
 //! | `disk_space`   | disk space monitor                                          |
 //! | `figures`, `traffic` | metrics of the cache; of routes and servers           |
+//!
+//! [`balancer`], [`http_cache`] and [`waf`] know nothing of the node: they choose servers, store responses and inspect requests.
 
 mod access;
 mod backend;
+pub mod balancer;
 mod bodies;
 pub mod cli;
 mod client;
@@ -47,6 +50,7 @@ mod follower;
 mod forward;
 mod function;
 mod headers;
+pub mod http_cache;
 mod mirror;
 mod part;
 mod plugin;
@@ -63,8 +67,9 @@ pub mod spool;
 mod tcp;
 mod traffic;
 mod tunnel;
+pub mod waf;
 
+pub use crate::http_cache::LocalOnly;
 pub use edge_cache::EdgeCache;
-pub use http_cache::LocalOnly;
 pub use part::Proxy;
 pub use plugin::plugin;

@@ -6,13 +6,13 @@ use std::task::{Context, Poll, ready};
 
 use axum::http::request::Parts;
 use axum::http::{Request, Response};
-use balancer::Selection;
 use http_body_util::BodyExt;
-use http_cache::{Body, BodyError};
 use hyper::body::{Body as HttpBody, Bytes, Frame, SizeHint};
 
 use crate::backend::Backend;
+use crate::balancer::Selection;
 use crate::bodies::Upload;
+use crate::http_cache::{Body, BodyError};
 use crate::routes::Route;
 
 /// Longest body that is mirrored, in bytes: it is held in memory.
@@ -55,7 +55,7 @@ impl Mirrored {
         let node = Arc::clone(&backend.node);
         node.client.supervisor().spawn("proxy.mirrors", async move {
             let Some(mirror) = &backend.upstream.release.mirror else { return };
-            let upload = Upload::new(http_cache::body(Bytes::from(body)));
+            let upload = Upload::new(crate::http_cache::body(Bytes::from(body)));
             let response = backend.send(&head, &upload, &mirror.version, selection).await;
             backend
                 .node

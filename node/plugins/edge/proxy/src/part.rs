@@ -29,7 +29,7 @@ pub struct Proxy {
     upstreams: Vec<SetUpstream>,
     settings: Settings,
     tls: ClientConfig,
-    rules: Option<Arc<waf::Rules>>,
+    rules: Option<Arc<crate::waf::Rules>>,
     /// That of the shared cache.
     server: Option<Server>,
 }

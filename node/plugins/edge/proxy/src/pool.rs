@@ -10,7 +10,6 @@ use std::time::Duration;
 use axum::http::header::HOST;
 use axum::http::{HeaderValue, Request, Response, StatusCode, Uri};
 use http_body_util::BodyExt;
-use http_cache::{Body, BodyError};
 use hyper::body::{Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
 use outbound::{Connector, Egress, PoolOptions, UnixSocket};
 use tasks::{NodeContext, Shared};
@@ -18,6 +17,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::bodies::Upload;
 use crate::client::{SOCKET_ORIGIN, SendError, rebase};
+use crate::http_cache::{Body, BodyError};
 use crate::pooled::Pooled;
 
 /// Interval at which idle connections are closed if they have expired, or if their server has closed them.

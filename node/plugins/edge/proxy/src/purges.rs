@@ -8,11 +8,11 @@ use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use entity::{Address, Data, Key, Kind, Offset, Stream};
 use files::purges::Purges;
 use files::purges::api::{PURGES_MAX, Purge as Ordered, PurgeLogId, PurgeLogs, Target};
-use http_cache::{Cache, Purge};
 use runtime::client::Client;
 use runtime::follow::Event;
 
 use crate::edge_cache::site;
+use crate::http_cache::{Cache, Purge};
 use crate::routes::host_name;
 use crate::shared::SharedCache;
 

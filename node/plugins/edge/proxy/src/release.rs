@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::HeaderMap;
-use balancer::{Sample, Selection, Verdict, hash};
 use cluster::request::Answer;
 use edge::upstreams::api::{AbortCanary, AbortReason, Balancing, ClientKey, IDENTITY_HEADERS};
 use entity::operation::Request;
 use entity::{Caller, Command, Data, Release};
 
 use crate::backend::Backend;
+use crate::balancer::{Sample, Selection, Verdict, hash};
 use crate::follower::catalog;
 use crate::routes::has;
 

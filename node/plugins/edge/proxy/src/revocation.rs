@@ -13,10 +13,11 @@ use gateway::Gateway;
 use gateway::keys::{ApiKey, ApiKeyError, is_copied};
 use gateway::problem::{NOT_READY, TOKEN_EXPIRED};
 use http_body_util::{BodyStream, StreamBody};
-use http_cache::Body;
 use jwt::Claims;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use crate::http_cache::Body;
 
 /// Interval at which a token, or a key that the node has no copy of, is verified again. The read cache answers.
 const PERIOD: Duration = Duration::from_secs(1);

@@ -4,7 +4,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use balancer::hash;
 use edge::upstreams::api::UpstreamProtocol;
 use gateway::own_port::{Accepted, Port};
 use gateway::part::{Mount, OpenError};
@@ -12,6 +11,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
 use crate::backend::seconds;
+use crate::balancer::hash;
 use crate::client::CONNECT_MAX;
 use crate::forward::ReverseProxy;
 use crate::tunnel;

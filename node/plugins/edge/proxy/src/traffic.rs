@@ -6,7 +6,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use balancer::{ServerState, ServerStatus};
 use edge::upstreams::api::UpstreamError;
 use entity::{Method, Offset, Permission, Problem, Refusal};
 use gateway::action::{Action, Nothing};
@@ -21,6 +20,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::backend::Backend;
+use crate::balancer::{ServerState, ServerStatus};
 use crate::firewall::WafFinding;
 use crate::forward::ReverseProxy;
 use crate::routes::Route;

@@ -17,7 +17,7 @@ use files::objects::api::{
     NoteCheck, NoteSpace, ReadKinds, StorageId, StoreSpace, StoredBlob,
 };
 use futures::TryStreamExt;
-use job_runner::{Failure, Worker, run_bulk};
+use gateway::job_runner::{Failure, Worker, run_bulk};
 use runtime::calls::call;
 use tokio::time::sleep;
 

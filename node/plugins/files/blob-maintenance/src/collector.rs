@@ -14,7 +14,7 @@ use files::objects::api::{
     StorageId,
 };
 use futures::TryStreamExt;
-use job_runner::{Failure, Job, Worker};
+use gateway::job_runner::{Failure, Job, Worker};
 use tokio::time::{Instant, sleep};
 
 use crate::stores::Stores;

@@ -4,7 +4,7 @@ use std::future::ready;
 use std::sync::Arc;
 
 use base::accounts::api::UserId;
-use blob_replication::{Replicas, Setup};
+use blob_store::replication::{Replicas, Setup};
 use blobs::reads::note_reads;
 use blobs::settings::SECTION;
 use blobs::switch::Switch;
@@ -92,7 +92,7 @@ fn supervise(stores: &Arc<Stores>) {
     }
     keep(stores, "blobs.copies", |it| async move {
         let answer = |request| it.replicas.clone().answer(request);
-        it.client().node().rpc().serve(blob_replication::cluster::SERVICE, answer).await;
+        it.client().node().rpc().serve(blob_store::replication::cluster::SERVICE, answer).await;
     });
     keep(stores, "blobs.report", |it| async move {
         let answer = |_| ready(it.report().encoded(Release::NEWEST).to_vec());

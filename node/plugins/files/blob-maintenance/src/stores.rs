@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
-use blob_replication::Replicas;
+use blob_store::replication::Replicas;
 use blobs::cold::ColdAgreement;
 use blobs::switch::{Route, Side, Switch};
 use blobs::{BlobName, BlobStore, ObjectClient, Settings};

@@ -10,7 +10,7 @@ use blobs::cold::ColdAgreement;
 use blobs::store::FoundBlob;
 use files::objects::api::{AreKnown, BlobId, FindReads, ForgetReads, KnownBlob, StorageId};
 use futures::TryStreamExt;
-use job_runner::{Failure, Worker};
+use gateway::job_runner::{Failure, Worker};
 use runtime::calls::{ask, call};
 
 use crate::pages::pages;

@@ -10,10 +10,13 @@
 //! | [`reader`]   | streaming read of stored bytes                                              |
 //! | [`cold`]     | cold storage: a second, cheaper store for blobs that were not read for long |
 //! | [`copy`]     | copies of blobs between stores                                              |
+//!
+//! [`replication`] is the store on the nodes' own disks.
 
 pub mod cold;
 pub mod copy;
 pub mod reader;
+pub mod replication;
 #[cfg(feature = "s3")]
 mod s3;
 pub mod settings;

@@ -19,10 +19,10 @@ use gateway::problem::{
     DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, OVERLOADED,
 };
 use gateway::query::parameters;
-use otlp::{MetricId, MetricKind};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::json;
+use telemetry::otlp::{MetricId, MetricKind};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use entity::Time;
-use otlp::{MetricId, MetricKind, Point};
 use schemars::JsonSchema;
 use serde::Serialize;
 use telemetry::Overflow;
+use telemetry::otlp::{MetricId, MetricKind, Point};
 
 use crate::figures::quantile;
 use crate::rule::Labels;

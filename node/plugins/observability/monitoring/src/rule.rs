@@ -261,7 +261,7 @@ impl MetricQuery {
 
     /// Whether other programs send its metric.
     pub(crate) fn is_received(&self) -> bool {
-        otlp::is_received(&self.name)
+        telemetry::otlp::is_received(&self.name)
     }
 
     /// The groups of a received metric.

@@ -13,10 +13,10 @@ use bytes::Bytes;
 use entity::Backoff;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use otlp::{Batch, Signal};
 use outbound::{WebClient, retry_after};
 use tokio::time::sleep;
 
+use crate::otlp::{Batch, Signal};
 use crate::recorder::Recorder;
 
 /// Pause when all is exported, and after the first failure.

@@ -26,11 +26,11 @@ use gateway::problem::{
     UNSUPPORTED_MEDIA_TYPE, respond,
 };
 use http_body_util::{BodyExt, Full};
-use otlp::{Accepted, Batch, DecodeError, Encoding, Points, Signal};
 use tokio::sync::Semaphore;
 use tokio::time::timeout_at;
 
 use crate::metrics::replicate;
+use crate::otlp::{Accepted, Batch, DecodeError, Encoding, Points, Signal};
 use crate::recorder::Recorder;
 
 /// Longest batch in bytes, before and after decompression. A collector takes 20 MiB over HTTP and 4 over gRPC.

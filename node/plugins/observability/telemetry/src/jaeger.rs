@@ -12,9 +12,9 @@ use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::outline::Outline;
 use gateway::part::Mount;
 use gateway::problem::{DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND};
-use otlp::{Attributes, Level, Record, Signal};
 use serde_json::{Value, json};
 
+use crate::otlp::{Attributes, Level, Record, Signal};
 use crate::query::{Filter, Wanted};
 use crate::routes::{Parameters, json, trace_id};
 use crate::search::{Gaps, Telemetry};

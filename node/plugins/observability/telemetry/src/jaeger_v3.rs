@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use otlp::{Attributes, Record, text_of};
 use serde_json::{Value, json};
 
+use crate::otlp::{Attributes, Record, text_of};
 use crate::routes::json;
 
 /// What version 1 calls a parameter of a search. Clients write them in camel case or with underscores.

@@ -14,6 +14,8 @@
 //! - `service_map`: calls between services
 //! - `jaeger`: Jaeger's query API
 //! - `jaeger_v3`: version 3 of that API
+//!
+//! [`otlp`] has the formats of OpenTelemetry.
 
 mod export;
 mod intake;
@@ -21,6 +23,7 @@ mod jaeger;
 mod jaeger_v3;
 mod log_layer;
 mod metrics;
+pub mod otlp;
 mod part;
 mod plugin;
 mod query;
@@ -30,9 +33,9 @@ mod search;
 mod service_map;
 mod store;
 
+pub use crate::otlp::Level;
 pub use log_layer::LogLayer;
 pub use metrics::{METRICS, Overflow};
-pub use otlp::Level;
 pub use part::TelemetryPart;
 pub use plugin::plugin;
 pub use search::{LogFilter, Telemetry};

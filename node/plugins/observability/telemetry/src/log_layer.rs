@@ -3,11 +3,12 @@
 use std::fmt;
 
 use cluster::trace::Attribute;
-use otlp::{Level, LogLine};
 use tasks::Shared;
 use tracing::field::{Field, Visit};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
+
+use crate::otlp::{Level, LogLine};
 
 /// Most lines that wait to be stored. They are taken every second.
 const BUFFERED_MAX: usize = 16_384;

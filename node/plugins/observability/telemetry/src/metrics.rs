@@ -7,12 +7,12 @@ use bytes::Bytes;
 use entity::Problem;
 use futures::future::join_all;
 use gateway::problem::OVERLOADED;
-use otlp::{Encoding, Points};
 use serde::{Deserialize, Serialize};
 
+use crate::otlp::{Encoding, Points};
 use crate::recorder::Recorder;
 
-/// The [service](runtime::rpc) that takes a list of [`otlp::Point`] and answers with an [`Overflow`], both in JSON.
+/// The [service](runtime::rpc) that takes a list of [`crate::otlp::Point`] and answers with an [`Overflow`], both in JSON.
 pub const METRICS: &str = "telemetry.metrics";
 
 /// Most points of one call. The largest ones then fit into a message between nodes.

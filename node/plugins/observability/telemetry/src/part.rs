@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use config::{Config, Section, SettingError};
 use gateway::part::{Mount, OpenError, Part};
-use otlp::Signal;
 use outbound::Egress;
 use runtime::tracer::Sampling;
 use serde::Deserialize;
 
 use crate::export::{self, Receiver};
+use crate::otlp::Signal;
 use crate::recorder::{FOLDER, Recorder};
 use crate::search::Telemetry;
 use crate::store::Retention;

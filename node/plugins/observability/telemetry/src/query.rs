@@ -1,9 +1,10 @@
 //! Queries: what a search asks of a node, and the words by which records are found.
 
 use entity::Time;
-use otlp::{Attributes, Level, Record, text_of};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+
+use crate::otlp::{Attributes, Level, Record, text_of};
 
 /// Fields whose values are not among the words of a record.
 const UNINDEXED: [&str; 3] = ["error", "otel.status_code", "span.kind"];

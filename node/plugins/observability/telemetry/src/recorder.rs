@@ -9,7 +9,6 @@ use std::time::Duration;
 use cluster::transport::NodeId;
 use config::Config;
 use gateway::Gateway;
-use otlp::{Accepted, Batch, Level, Signal};
 use prometheus::{IntCounterVec, IntGaugeVec, Opts};
 use runtime::client::Client;
 use tasks::Shared;
@@ -17,6 +16,7 @@ use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::sleep;
 
 use crate::log_layer;
+use crate::otlp::{Accepted, Batch, Level, Signal};
 use crate::store::{Retention, Store};
 
 /// The service of roost's own records.

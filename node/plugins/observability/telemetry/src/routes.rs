@@ -18,10 +18,10 @@ use gateway::part::Mount;
 use gateway::problem::{
     DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, UNKNOWN_FIELD,
 };
-use otlp::{Record, Signal};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::otlp::{Record, Signal};
 use crate::query::Filter;
 use crate::search::{Ends, Gaps, Position, Telemetry, drop_repeats};
 use crate::service_map::{self, ServiceMap};

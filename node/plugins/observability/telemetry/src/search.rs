@@ -8,11 +8,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::transport::NodeId;
 use entity::Time;
-use otlp::{Level, Record, Signal};
 use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::sync::Semaphore;
 
+use crate::otlp::{Level, Record, Signal};
 use crate::query::{Filter, Wanted};
 use crate::recorder::Recorder;
 use crate::store::Found;

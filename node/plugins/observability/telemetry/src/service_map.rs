@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use otlp::{Kind, Level, Record, Signal};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::otlp::{Kind, Level, Record, Signal};
 use crate::query::Filter;
 use crate::recorder::SERVICE;
 use crate::search::{Gaps, TRACE_RECORDS_MAX, Telemetry, drop_repeats};

@@ -14,11 +14,11 @@ use gateway::part::{Mount, OpenError, Part};
 use prometheus::proto::MetricFamily;
 use prometheus::{Gauge, IntCounter, Registry};
 use runtime::client::Client;
-use search_index::EmbeddedIndex;
 use search_view::SearchView;
 use search_view::port::Index;
 use search_view::status::{IndexState, IndexStatus};
 
+use crate::embedded::EmbeddedIndex;
 use crate::external::ExternalIndex;
 use crate::settings::{Engine, SECTION};
 

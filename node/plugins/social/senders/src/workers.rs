@@ -7,7 +7,7 @@ use cluster::request::Trace;
 use entity::Caller;
 use entity::sealing::is_sealed;
 use gateway::driver::{Drive, Driver};
-use job_runner::{Failure, Job, JobHandle, Worker};
+use gateway::job_runner::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask_recent, call};
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};

@@ -7,7 +7,8 @@ use axum::response::Response;
 use base::text::escape_html;
 use gateway::site::Site;
 use serde_json::Value;
-use web::File;
+
+use crate::bundle::File;
 
 /// What pages may do: run and show what comes from here, and talk to this site.
 const POLICY: &str = "default-src 'self'; img-src 'self' blob:; media-src 'self' blob:; \
@@ -31,7 +32,7 @@ pub(crate) fn find(request: &Request, site: &Site) -> Option<Response> {
     if method != Method::GET && method != Method::HEAD {
         return None;
     }
-    if let Some(file) = web::file(path.trim_start_matches('/')) {
+    if let Some(file) = crate::bundle::file(path.trim_start_matches('/')) {
         return Some(match file.path {
             "app.webmanifest" => manifest(file, site),
             "index.html" => page(site),
@@ -50,12 +51,12 @@ pub(crate) fn page(site: &Site) -> Response {
 /// The page of the app with other elements in place of its title. It is short, and not compressed.
 pub(crate) fn page_with(site: &Site, tags: &str) -> Response {
     const TITLE: &str = "the page has a title";
-    let page = String::from_utf8_lossy(web::index().bytes);
+    let page = String::from_utf8_lossy(crate::bundle::index().bytes);
     let (before, rest) = page.split_once("<title>").expect(TITLE);
     let (_, behind) = rest.split_once("</title>").expect(TITLE);
     let name = format!(r#"<meta name="application-name" content="{}">"#, escape_html(&site.name));
     let page = [before, tags, &name, behind].concat();
-    respond(web::index(), &HeaderMap::new()).map(|_| Body::from(page))
+    respond(crate::bundle::index(), &HeaderMap::new()).map(|_| Body::from(page))
 }
 
 /// The web app manifest, with the name under which the site is installed.

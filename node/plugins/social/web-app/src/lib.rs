@@ -5,6 +5,7 @@
 //! - `preview`: Open Graph tags of public posts and profiles
 
 mod app;
+mod bundle;
 mod part;
 mod plugin;
 mod preview;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use boot::world::Used;
-use local_cluster::{Ports, Process};
+use testkit::local_cluster::{Ports, Process};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::target::ServedError;

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::{env, fs};
 
 use axum::http::Method;
-use local_cluster::command;
 use serde_json::json;
+use testkit::local_cluster::command;
 
 use super::http::Http;
 use super::members::Members;

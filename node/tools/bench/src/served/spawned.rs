@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use boot::world::{self, Used};
-use local_cluster::{DevCluster, Process, Signal, memory_bytes};
+use testkit::local_cluster::{DevCluster, Process, Signal, memory_bytes};
 use tokio::time::sleep;
 
 use crate::scratch::Scratch;

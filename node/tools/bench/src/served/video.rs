@@ -9,11 +9,11 @@ use axum::http::Method;
 use boot::world::{self, Used};
 use clap::Args;
 use client::api::{Api, ApiError, Call};
+use media::video::NICENESS;
 use rustix::process::getpriority_process;
 use serde::Deserialize;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
-use video::NICENESS;
 
 use super::program::roost;
 use super::spawned::Spawned;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use boot::world::Used;
-use local_cluster::{Ports, Process, command, memory_bytes};
+use testkit::local_cluster::{Ports, Process, command, memory_bytes};
 use tokio::time::{Instant, sleep};
 
 use super::latency::Latencies;

@@ -8,7 +8,8 @@
 
 use entity::Offset;
 use entity::digest::sha256;
-use http_cache::Purge;
+
+use crate::http_cache::Purge;
 
 /// Buckets of a table: one for each 16 bits of a hash. A table takes 512 KiB.
 const BUCKETS: usize = 1 << u16::BITS;

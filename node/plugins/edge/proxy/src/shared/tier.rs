@@ -13,10 +13,6 @@ use boot::world;
 use entity::{Data, Offset, Release, data};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use http_cache::rules::freshness::Exchange;
-use http_cache::rules::tags::tags;
-use http_cache::rules::vary::Selection;
-use http_cache::{Lookup, SecondTier, WholeResponse};
 use redis::{Cmd, cmd};
 use runtime::client::Client;
 use schemars::JsonSchema;
@@ -28,6 +24,10 @@ use super::connection::Connection;
 use super::invalidations::Invalidations;
 use super::settings::Server;
 use super::slot::{Slot, Slots};
+use crate::http_cache::rules::freshness::Exchange;
+use crate::http_cache::rules::tags::tags;
+use crate::http_cache::rules::vary::Selection;
+use crate::http_cache::{Lookup, SecondTier, WholeResponse};
 
 /// Longest body of an entry, in bytes. A longer one would hold up the other commands of the connection.
 const BODY_BYTES_MAX: usize = 1 << 20;

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use entity::Time;
-use otlp::{Accepted, Signal};
 use tasks::Shared;
 
 use super::segment::{Block, Segment, or_gone};
+use crate::otlp::{Accepted, Signal};
 
 /// A segment is complete with this many bytes before compression. A search reads whole segments.
 const SEGMENT_BYTES_MAX: u64 = 4 << 20;

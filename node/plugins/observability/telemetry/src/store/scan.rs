@@ -9,12 +9,12 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use entity::Time;
 use memchr::memmem::find;
-use otlp::{Attributes, Record};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::log::Store;
 use super::segment::{Block, OPERATIONS_MAX, Operations, Segment, groups};
+use crate::otlp::{Attributes, Record};
 use crate::query::{Filter, Wanted};
 use crate::recorder::SERVICE;
 

@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use entity::Time;
-use otlp::{Accepted, Batch, Group, Signal};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::otlp::{Accepted, Batch, Group, Signal};
 use crate::query::{attribute_words, record_words};
 
 /// Most services and span names that are listed, of a segment and of a cluster. The others are found by searches.

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use cluster::trace::Attribute;
 use entity::Time;
-use otlp::{Batch, Level, LogLine, Signal};
 
 use super::*;
+use crate::otlp::{Batch, Level, LogLine, Signal};
 use crate::query::{Filter, Wanted};
 
 const START: Time = Time(1_800_000_000_000_000);

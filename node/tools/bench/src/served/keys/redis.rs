@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use boot::world::Used;
-use local_cluster::{Ports, Process};
+use testkit::local_cluster::{Ports, Process};
 use tokio::time::sleep;
 
 use super::connection::Endpoint;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use futures::future::try_join;
-use search_index::Baseline;
+use search_plugin::embedded::Baseline;
 use tokio::time::Instant;
 
 use super::relevance::JudgedSet;

@@ -1,0 +1,196 @@
+//! Feeder of a queue's worker: takes jobs of one partition as capacity allows, and starts them.
+
+use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use base::jobs::api::{
+    Configure, ERROR_BYTES_MAX, Ending, FailedAttempt, PartitionId, Partitions, ReadPartition,
+    Take, TakenJob, WorkerId,
+};
+use cluster::request::Failure as NoAnswer;
+use futures::FutureExt;
+use runtime::calls::{address, ask, call};
+use runtime::client::Client;
+use runtime::supervisor::panic_text;
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::timeout;
+
+use crate::job_runner::handle::JobHandle;
+use crate::job_runner::partition::{LEASE_SECONDS, Partition};
+use crate::job_runner::span::JobSpan;
+use crate::job_runner::worker::{Failure, Job, Worker};
+
+/// Most jobs that are taken at once.
+const TAKEN_MAX: usize = 64;
+
+/// How long the node that leads a partition has its jobs to itself: what runs there travels less.
+const HEAD_START: Duration = Duration::from_millis(30);
+
+/// Poll interval for a partition that has sent no notification.
+const PERIOD: Duration = Duration::from_secs(10);
+
+/// Before a partition is asked again that did not answer.
+const RETRY: Duration = Duration::from_millis(200);
+
+/// Feeds one worker from one partition.
+#[derive(Clone)]
+pub(crate) struct Feeder {
+    pub(crate) client: Client,
+    pub(crate) worker: Arc<Worker>,
+    pub(crate) partition: Arc<Partition>,
+    /// One permit for each job of the queue that may run at once.
+    pub(crate) capacity: Arc<Semaphore>,
+    /// Threads of the jobs.
+    pub(crate) threads: Handle,
+    pub(crate) me: WorkerId,
+    pub(crate) draining: watch::Receiver<bool>,
+    /// The worker's settings, once the owner of the queue has them.
+    pub(crate) configured: watch::Sender<Option<Configure>>,
+}
+
+impl Feeder {
+    /// Takes jobs, except while the pool is drained.
+    pub(crate) async fn feed(mut self) -> Result<(), String> {
+        let context = self.client.router().peers().context().clone();
+        if self.worker.settings.running_max.is_some() {
+            self.configure_partition().await?;
+        }
+        let mut has_backlog = false;
+        while self.draining.wait_for(|it| !it).await.is_ok() {
+            let is_notified = self.partition.is_ready.swap(false, Ordering::AcqRel);
+            if !is_notified {
+                tokio::select! {
+                    biased;
+                    () = self.partition.ready.notified() => continue,
+                    changed = self.draining.changed() => if changed.is_err() { break } else { continue },
+                    () = context.tick(PERIOD) => {}
+                }
+            }
+            let Ok(first) = Arc::clone(&self.capacity).acquire_owned().await else { break };
+            if !self.is_led_here() && is_notified && !has_backlog {
+                context.sleep(HEAD_START).await;
+            }
+            let taken = self.take(first, is_notified).await;
+            has_backlog = matches!(taken, Ok(true));
+            match taken {
+                Ok(true) => self.partition.wake(),
+                Ok(false) => {}
+                Err(failure) => {
+                    tracing::debug!(partition = %self.partition.id, %failure, "taking jobs failed");
+                    context.sleep(RETRY).await;
+                    self.partition.wake();
+                }
+            }
+        }
+        // The supervisor restarts what ends; there is nothing to do any more.
+        std::future::pending().await
+    }
+
+    /// Waits until the partition has the worker's limit. Jobs from before the first start would ignore it otherwise.
+    async fn configure_partition(&self) -> Result<(), String> {
+        let mut configured = self.configured.subscribe();
+        let configure = configured.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+        let configure = configure.ok_or("the settings of the queue are gone")?;
+        while let Err(failure) = call(&self.client, &self.partition.id, &configure).await {
+            tracing::debug!(partition = %self.partition.id, %failure, "sending settings failed");
+            self.client.router().peers().context().sleep(RETRY).await;
+        }
+        Ok(())
+    }
+
+    /// Whether this node leads the partition.
+    fn is_led_here(&self) -> bool {
+        is_led_here(&self.client, &self.partition.id)
+    }
+
+    /// Takes some jobs. Returns whether there may be more.
+    async fn take(&self, first: OwnedSemaphorePermit, is_notified: bool) -> Result<bool, NoAnswer> {
+        let id = &self.partition.id;
+        // A command costs a record, even if there is nothing to take.
+        if !(is_notified && self.is_led_here()) {
+            let view = ask(&self.client, id, &ReadPartition {}).await?;
+            if view.is_ok_and(|it| it.is_paused || it.counts.ready == 0) {
+                return Ok(false);
+            }
+        }
+        // Other partitions want some of the capacity as well.
+        let more = (self.capacity.available_permits() / 2).min(TAKEN_MAX - 1);
+        let mut permits = vec![first];
+        permits
+            .extend((0..more).map_while(|_| Arc::clone(&self.capacity).try_acquire_owned().ok()));
+        let limit = u32::try_from(permits.len()).expect("a few");
+        let take = Take {
+            limit,
+            lease_seconds: Some(LEASE_SECONDS),
+            worker: Some(self.me),
+            is_group_whole: false,
+        };
+        self.partition.is_taking.store(true, Ordering::Release);
+        let taken = call(&self.client, id, &take).await;
+        let taken = taken.map(Result::ok);
+        for (job, permit) in taken.iter().flatten().flat_map(|it| &it.jobs).zip(permits) {
+            self.start(job.clone(), permit);
+        }
+        self.partition.is_taking.store(false, Ordering::Release);
+        Ok(taken?.is_some_and(|it| it.left > 0))
+    }
+
+    fn start(&self, taken: TakenJob, permit: OwnedSemaphorePermit) {
+        let (lease, partition) = (taken.lease, Arc::clone(&self.partition));
+        let context = self.client.router().peers().context();
+        partition.begin(lease, taken.checkpoint.clone(), context.now());
+        if *self.draining.borrow() || self.client.router().roster().is_paused {
+            return partition.end(lease, Ending::Returned);
+        }
+        let span = JobSpan::begin(&self.client, &partition.id, &taken);
+        let handle = JobHandle { partition, lease, client: span.client() };
+        let (worker, partition) = (Arc::clone(&self.worker), Arc::clone(&self.partition));
+        let time_limit = context.true_time(worker.timeout);
+        let work = async move {
+            let job = async { (worker.run)(Job::of(taken), handle).await };
+            let ended = timeout(time_limit, AssertUnwindSafe(job).catch_unwind()).await;
+            let ending = match ended {
+                Ok(Ok(Ok(()))) => Ending::Done,
+                Ok(Ok(Err(failure))) => failed(failure),
+                Ok(Err(panic)) => {
+                    // The queue retries the job; the supervisor counts the panic.
+                    partition.end(lease, failed(Failure::retry(panic_text(&*panic))));
+                    resume_unwind(panic);
+                }
+                Err(_late) => failed(Failure::retry(format!("not done within {time_limit:?}"))),
+            };
+            span.end(&ending);
+            partition.end(lease, ending);
+            drop(permit);
+        };
+        // A job that keeps a thread busy must not hold up the node.
+        let entered = self.threads.enter();
+        let task = self.client.supervisor().spawn("jobs", work);
+        drop(entered);
+        self.partition.attach(lease, task);
+    }
+}
+
+/// Whether a node leads a partition.
+pub(crate) fn is_led_here(client: &Client, partition: &PartitionId) -> bool {
+    let address = address::<Partitions>(partition);
+    let shard = client.router().roster().shard_for(&address);
+    shard.is_ok_and(|it| client.router().hosted(it).is_some_and(|it| it.inbox.is_some()))
+}
+
+fn failed(failure: Failure) -> Ending {
+    let cut = |mut error: String| {
+        error.truncate(error.floor_char_boundary(ERROR_BYTES_MAX));
+        error
+    };
+    match failure {
+        Failure::Permanent(error) => Ending::Permanent(cut(error)),
+        Failure::Retry { error, after } => {
+            let seconds = |it: Duration| u32::try_from(it.as_secs()).unwrap_or(u32::MAX);
+            Ending::Failed(FailedAttempt { error: cut(error), retry_seconds: after.map(seconds) })
+        }
+    }
+}

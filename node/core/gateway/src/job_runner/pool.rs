@@ -1,0 +1,228 @@
+//! Start and drain of the worker pool.
+
+use std::fmt;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use base::jobs::api::{
+    ChangeQueue, Configure, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId,
+};
+use runtime::calls::{ask, call};
+use runtime::client::Client;
+use runtime::router::Router;
+use runtime::supervisor::{Child, Supervisor};
+use tasks::NodeContext;
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::{Semaphore, watch};
+use tokio::time::timeout;
+
+use crate::job_runner::feeder::Feeder;
+use crate::job_runner::listener::listen;
+use crate::job_runner::partition::Partition;
+use crate::job_runner::release::release;
+use crate::job_runner::reporter::report;
+use crate::job_runner::worker::Worker;
+
+/// Threads that run jobs. One that a job keeps busy leaves another.
+const THREADS: usize = 2;
+
+/// How long jobs may go on when a node is drained. Those that take longer go on elsewhere.
+const GRACE: Duration = Duration::from_millis(500);
+
+/// How long it may take to report them.
+const REPORTED_MAX: Duration = Duration::from_secs(1);
+
+/// Poll interval for whether all results are reported.
+const PERIOD: Duration = Duration::from_millis(10);
+
+/// Before settings are sent again.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// The worker pool of a node.
+pub struct Pool {
+    intake: Intake,
+    threads: Runtime,
+    supervisor: Supervisor,
+    /// The names of its children there.
+    children: Vec<String>,
+}
+
+/// Whether a pool takes jobs.
+#[derive(Clone)]
+struct Intake {
+    partitions: Vec<Arc<Partition>>,
+    context: NodeContext,
+    draining: watch::Sender<bool>,
+    /// Set when the node stops: it takes no jobs again.
+    is_final: Arc<AtomicBool>,
+}
+
+impl Pool {
+    /// Starts the workers of a node.
+    ///
+    /// # Errors
+    ///
+    /// When there are no more threads.
+    pub fn start(client: &Client, workers: Vec<Worker>) -> io::Result<Self> {
+        let threads = Builder::new_multi_thread()
+            .worker_threads(THREADS)
+            .thread_name("workers")
+            .enable_all()
+            .build()?;
+        let context = client.router().peers().context().clone();
+        let me = WorkerId { node: client.router().peers().me().0, life: context.seed() };
+        let (draining, drained) = watch::channel(client.router().roster().is_paused);
+        let mut feeders = Vec::new();
+        for worker in workers.into_iter().map(Arc::new) {
+            let capacity = Arc::new(Semaphore::new(worker.at_once as usize));
+            let configured = watch::Sender::new(None);
+            feeders.extend(worker.queue.partitions().map(|partition| Feeder {
+                client: client.clone(),
+                worker: Arc::clone(&worker),
+                partition: Arc::new(Partition::new(partition)),
+                capacity: Arc::clone(&capacity),
+                threads: threads.handle().clone(),
+                me,
+                draining: drained.clone(),
+                configured: configured.clone(),
+            }));
+        }
+        let partitions = feeders.iter().map(|it| Arc::clone(&it.partition)).collect();
+        let intake = Intake { partitions, context, draining, is_final: Arc::default() };
+        let mut children = supervise(client, feeders, me);
+        let (supervisor, name) = (client.supervisor().clone(), format!("jobs.drain {}", me.life));
+        let (following, router) = (intake.clone(), client.router().clone());
+        supervisor.run(Child::transient(&name, move || following.clone().follow(router.clone())));
+        children.push(name);
+        Ok(Self { intake, threads, supervisor, children })
+    }
+
+    /// Takes no more jobs, lets those that run go on for a moment, and gives the others back: they go on elsewhere from
+    /// their last checkpoints, and lose no attempt.
+    pub async fn drain(&self) {
+        self.intake.is_final.store(true, Ordering::Relaxed);
+        self.intake.drain().await;
+    }
+
+    /// Ends its tasks, and the threads of jobs. A job that never pauses is left alone.
+    pub fn stop(self) {
+        self.children.iter().for_each(|it| self.supervisor.stop(it));
+        self.threads.shutdown_background();
+    }
+}
+
+impl Intake {
+    /// Drains the pool whenever an operator drains its node, or the cluster is paused.
+    async fn follow(self, router: Router) -> Result<(), String> {
+        let mut rosters = router.rosters();
+        loop {
+            let is_draining = *self.draining.borrow();
+            let is_closed = router.is_drained() || router.roster().is_paused;
+            if is_closed && !is_draining {
+                self.drain().await;
+            } else if !is_closed && is_draining {
+                self.draining.send_modify(|it| *it = self.is_final.load(Ordering::Relaxed));
+                self.partitions.iter().for_each(|it| it.wake());
+            }
+            rosters.changed().await.map_err(|_ended| "the roster task stopped")?;
+        }
+    }
+
+    async fn drain(&self) {
+        self.draining.send_replace(true);
+        let idle = async {
+            while !self.partitions.iter().all(|it| it.is_idle()) {
+                self.context.sleep(PERIOD).await;
+            }
+        };
+        if timeout(GRACE, idle).await.is_ok() {
+            return;
+        }
+        self.partitions.iter().for_each(|it| it.return_all());
+        let reported = async {
+            while !self.partitions.iter().all(|it| it.is_idle()) {
+                self.context.sleep(PERIOD).await;
+            }
+        };
+        if timeout(REPORTED_MAX, reported).await.is_err() {
+            tracing::warn!(
+                "returning jobs failed; they go on elsewhere when their leases have ended"
+            );
+        }
+    }
+}
+
+impl fmt::Debug for Pool {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Pool(..)")
+    }
+}
+
+/// Runs all parts of the pool, each restarted by itself when it fails. Returns their names.
+fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut name = |task: &str, subject: &dyn fmt::Display| {
+        let name = format!("jobs.{task} {subject}");
+        names.push(name.clone());
+        name
+    };
+    let top = client.supervisor();
+    let partitions: Vec<_> = feeders.iter().map(|it| Arc::clone(&it.partition)).collect();
+    for feeder in feeders {
+        let (id, partition) = (feeder.partition.id.clone(), Arc::clone(&feeder.partition));
+        if id.number() == 0 {
+            let first = feeder.clone();
+            let work = move || configure(first.clone());
+            top.run(Child::transient(name("configure", &id.queue()), work));
+        }
+        let (to, of) = (client.clone(), Arc::clone(&partition));
+        let work = move || report(to.clone(), Arc::clone(&of));
+        top.run(Child::transient(name("report", &id), work));
+        let to = client.clone();
+        let work = move || listen(to.clone(), Arc::clone(&partition));
+        top.run(Child::transient(name("listen", &id), work));
+        top.run(Child::transient(name("feed", &id), move || feeder.clone().feed()));
+    }
+    // Its first partition tells this pool from others of the node.
+    if let Some(first) = partitions.first().map(|it| it.id.clone()) {
+        let to = client.clone();
+        let work = move || release(to.clone(), partitions.clone(), me);
+        top.run(Child::transient(name("release", &first), work));
+    }
+    names
+}
+
+/// Gives a queue the settings of its worker.
+async fn configure(Feeder { client, worker, configured, .. }: Feeder) -> Result<(), String> {
+    let (owner, queue) = (QueueOwnerId::SYSTEM, worker.queue.clone());
+    let (settings, labels) = (worker.settings.clone(), Vec::new());
+    loop {
+        let known = ask(&client, &owner, &ReadQueue { queue: queue.clone() }).await;
+        let answer = match known {
+            Ok(Ok(view)) if view.settings == settings => {
+                let (settings, changed_at) = (Some(view.settings), view.changed_at);
+                configured.send_replace(Some(Configure { settings, changed_at }));
+                // The pool has as many tasks as long as it runs: one that ends by itself would look like a failure.
+                return std::future::pending().await;
+            }
+            Ok(Ok(view)) => {
+                let (queue, settings) = (queue.clone(), settings.clone());
+                let change = ChangeQueue { queue, settings, labels: view.labels };
+                call(&client, &owner, &change).await
+            }
+            Ok(Err(_unknown)) => {
+                let (queue, settings, labels) = (queue.clone(), settings.clone(), labels.clone());
+                call(&client, &owner, &OpenQueue { queue, settings, labels }).await
+            }
+            Err(failure) => Err(failure),
+        };
+        match answer {
+            // Another node was quicker.
+            Ok(Ok(_) | Err(SettingsError::Exists)) | Err(_) => {}
+            Ok(Err(refusal)) => return Err(format!("{queue}: settings refused: {refusal:?}")),
+        }
+        client.router().peers().context().sleep(RETRY).await;
+    }
+}

@@ -1,0 +1,65 @@
+//! Release of leases: jobs of a node that is gone go on elsewhere without waiting for their leases to end.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::jobs::api::{Release, WorkerId};
+use runtime::calls::call;
+use runtime::client::Client;
+
+use crate::job_runner::feeder::is_led_here;
+use crate::job_runner::partition::Partition;
+
+/// Poll interval for nodes that are down.
+const PERIOD: Duration = Duration::from_millis(250);
+
+/// Releases the jobs of earlier lives of this node, then those of nodes that count as down.
+pub(crate) async fn release(
+    client: Client,
+    partitions: Vec<Arc<Partition>>,
+    me: WorkerId,
+) -> Result<(), String> {
+    let context = client.router().peers().context().clone();
+    let mut mine = partitions.clone();
+    // Pairs that are done: a partition that is led elsewhere meanwhile is asked again.
+    let mut released = BTreeSet::new();
+    loop {
+        let mut left = Vec::new();
+        for partition in mine {
+            let release = Release { node: me.node, living: Some(me.life), cursor: None };
+            if call(&client, &partition.id, &release).await.is_err() {
+                left.push(partition);
+            }
+        }
+        mine = left;
+        let nodes: Vec<_> = client.router().roster().nodes.keys().copied().collect();
+        for node in nodes.into_iter().filter(|it| it.0 != me.node) {
+            if client.node().silence(node).is_none() {
+                released.retain(|(_, it)| *it != node);
+                continue;
+            }
+            let mut count = 0;
+            for partition in &partitions {
+                let pair = (partition.id.clone(), node);
+                if !is_led_here(&client, &partition.id) {
+                    released.remove(&pair);
+                } else if !released.contains(&pair) {
+                    let release = Release { node: node.0, living: None, cursor: None };
+                    if call(&client, &partition.id, &release).await.is_ok() {
+                        released.insert(pair);
+                        count += 1;
+                    }
+                }
+            }
+            if count > 0 {
+                tracing::info!(
+                    down = node.0,
+                    partitions = count,
+                    "released the job leases of a node that is down"
+                );
+            }
+        }
+        context.tick(PERIOD).await;
+    }
+}

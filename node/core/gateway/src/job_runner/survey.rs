@@ -1,0 +1,48 @@
+//! Survey of the queues of the system, as far as this node leads their partitions: for metrics.
+
+use std::collections::BTreeMap;
+
+use base::jobs::api::{Counts, ListQueues, QueueId, QueueOwnerId, ReadPartition};
+use base::page::PageLimit;
+use entity::Time;
+use futures::future::join_all;
+use runtime::calls::ask;
+use runtime::client::Client;
+
+use crate::job_runner::feeder::is_led_here;
+
+/// Jobs of the partitions of a queue that a node leads.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Surveyed {
+    /// How many there are.
+    pub counts: Counts,
+    /// Since when the job waits that has been ready for longest.
+    pub oldest_ready_at: Option<Time>,
+}
+
+/// Looks at all queues of the system. What does not answer is left out.
+pub async fn survey(client: &Client) -> BTreeMap<QueueId, Surveyed> {
+    let mut surveyed: BTreeMap<QueueId, Surveyed> = BTreeMap::new();
+    let mut cursor = None;
+    loop {
+        let list = ListQueues { prefix: String::new(), cursor, limit: PageLimit::MAX };
+        let Ok(Ok(list)) = ask(client, &QueueOwnerId::SYSTEM, &list).await else { break };
+        let partitions = list.queues.iter().flat_map(QueueId::partitions);
+        let led = partitions.filter(|it| is_led_here(client, it));
+        let views = led.map(|it| async move {
+            let view = ask(client, &it, &ReadPartition {}).await;
+            Some((it.queue().clone(), view.ok()?.ok()?))
+        });
+        for (queue, view) in join_all(views).await.into_iter().flatten() {
+            let queue = surveyed.entry(queue).or_default();
+            queue.counts = queue.counts.plus(view.counts);
+            let oldest = [queue.oldest_ready_at, view.oldest_ready_at];
+            queue.oldest_ready_at = oldest.into_iter().flatten().min();
+        }
+        cursor = list.next;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    surveyed
+}

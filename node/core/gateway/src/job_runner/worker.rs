@@ -1,0 +1,120 @@
+//! Workers: each runs the jobs of one queue, as an async function of a job and its handle.
+
+use std::fmt;
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::jobs::api::{JobId, QueueId, QueueSettings, TakenJob};
+use serde_json::Error;
+
+use crate::job_runner::handle::JobHandle;
+
+/// How long a job may run unless its worker says otherwise. One that hangs costs an attempt.
+const TIMEOUT: Duration = Duration::from_hours(1);
+
+/// Jobs of a queue that run at once on a node, unless the worker says otherwise.
+const AT_ONCE: u32 = 16;
+
+type Run = dyn Fn(Job, JobHandle) -> Pin<Box<dyn Future<Output = Result<(), Failure>> + Send>>
+    + Send
+    + Sync;
+
+/// Runs the jobs of a queue.
+#[derive(Clone)]
+pub struct Worker {
+    /// Which queue.
+    pub queue: QueueId,
+    /// The settings that the queue gets.
+    pub settings: QueueSettings,
+    /// How many jobs run at once on a node.
+    pub at_once: u32,
+    /// How long a job may run.
+    pub timeout: Duration,
+    pub(crate) run: Arc<Run>,
+}
+
+impl Worker {
+    /// Runs jobs with a function. A job may restart after any crash, so its side effects carry the id of the
+    /// job ([`Job::key`]).
+    pub fn new<F, W>(queue: QueueId, run: W) -> Self
+    where
+        F: Future<Output = Result<(), Failure>> + Send + 'static,
+        W: Fn(Job, JobHandle) -> F + Send + Sync + 'static,
+    {
+        let run = Arc::new(move |job, handle| Box::pin(run(job, handle)) as Pin<Box<_>>);
+        let settings = QueueSettings::default();
+        Self { queue, settings, at_once: AT_ONCE, timeout: TIMEOUT, run }
+    }
+}
+
+impl fmt::Debug for Worker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Worker").field("queue", &self.queue).finish_non_exhaustive()
+    }
+}
+
+/// A job that runs.
+#[derive(Clone, Debug)]
+pub struct Job {
+    /// Its id, the same for every attempt.
+    pub id: JobId,
+    /// Which attempt this is, from 1.
+    pub attempt: u32,
+    /// Whether no other one follows.
+    pub is_last: bool,
+    /// The input of the job.
+    pub payload: String,
+    /// Where an earlier attempt has left off.
+    pub checkpoint: Option<String>,
+}
+
+impl Job {
+    pub(crate) fn of(taken: TakenJob) -> Self {
+        let TakenJob { lease, attempt, is_last, payload, checkpoint, .. } = taken;
+        Self { id: lease.job, attempt, is_last, payload, checkpoint }
+    }
+
+    /// Reads a payload that is JSON. A job whose payload is something else can never succeed.
+    ///
+    /// # Errors
+    ///
+    /// [`Failure::Permanent`]
+    pub fn read<T: serde::de::DeserializeOwned>(&self) -> Result<T, Failure> {
+        let permanent = |error: Error| Failure::Permanent(format!("the payload: {error}"));
+        serde_json::from_str(&self.payload).map_err(permanent)
+    }
+
+    /// The idempotency key of what the job does to the world: another attempt has the same.
+    pub fn key(&self) -> String {
+        format!("job-{}", self.id)
+    }
+}
+
+/// Why an attempt failed.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Failure {
+    /// Another attempt may succeed.
+    Retry {
+        /// Why this one failed.
+        error: String,
+        /// After how long, if the other side has said so; the queue's back-off otherwise.
+        after: Option<Duration>,
+    },
+    /// No attempt can succeed.
+    Permanent(String),
+}
+
+impl Failure {
+    /// Another attempt may succeed.
+    pub fn retry(error: impl fmt::Display) -> Self {
+        Self::Retry { error: error.to_string(), after: None }
+    }
+}
+
+impl<E: std::error::Error> From<E> for Failure {
+    fn from(error: E) -> Self {
+        Self::retry(error)
+    }
+}

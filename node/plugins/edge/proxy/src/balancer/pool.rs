@@ -1,0 +1,463 @@
+//! Server pool: the servers of an upstream as one node sees them, and the choice among them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use crate::balancer::breaker::{Breaker, BreakerPolicy, Outcome};
+
+/// Health checks in a row that change whether a server is up.
+const CHECKS_IN_A_ROW: u32 = 2;
+
+/// The part of its weight that a server has at the beginning of a slow start.
+const SLOW_START_MIN: f64 = 0.1;
+
+/// What holds for all servers of a pool.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Policy {
+    /// That of their breakers.
+    pub breaker: BreakerPolicy,
+    /// How long a new or recovered server takes to reach its weight.
+    pub slow_start: Duration,
+    /// Most requests to one server at once.
+    pub requests_max: u32,
+    /// Whether health checks are made.
+    pub is_checked: bool,
+}
+
+/// A server as it is configured.
+#[derive(Clone, Debug)]
+pub struct Member {
+    /// Names it, also across changes of the pool.
+    pub url: Arc<str>,
+    /// Requests are for the servers of one version.
+    pub version: String,
+    /// With 0 it gets no new requests.
+    pub weight: u32,
+}
+
+/// How a server is chosen.
+#[derive(Clone, Copy, Debug)]
+pub enum Selection {
+    /// Smooth weighted round robin.
+    RoundRobin,
+    /// Fewest requests in flight for its weight; in turn among equals.
+    LeastConnections,
+    /// Weighted rendezvous hashing of a [`hash`].
+    Hash(u64),
+}
+
+/// Why there is no server for a request.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum NoServer {
+    /// All are down, drained, excluded, or behind open breakers.
+    Unavailable,
+    /// All others have as many requests as they may.
+    Overloaded,
+}
+
+/// A request in flight. Give it back with [`Pool::release`].
+#[derive(Debug)]
+pub struct Lease {
+    /// Its server.
+    pub url: Arc<str>,
+    id: u64,
+    is_probe: bool,
+}
+
+/// Whether a server gets requests.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum ServerState {
+    /// It does.
+    Up,
+    /// It has no weight.
+    Draining,
+    /// It fails its health checks.
+    Down,
+    /// Its breaker is open.
+    Open,
+    /// Its breaker lets a probe through.
+    HalfOpen,
+}
+
+/// How a server stands.
+#[derive(Clone, Debug)]
+pub struct ServerStatus {
+    /// Which one.
+    pub url: Arc<str>,
+    /// Whether it gets requests.
+    pub state: ServerState,
+    /// Requests in flight.
+    pub requests: u32,
+}
+
+/// The servers of an upstream.
+#[derive(Debug, Default)]
+pub struct Pool {
+    policy: Policy,
+    servers: Vec<Server>,
+    /// The last id of a server.
+    ids: u64,
+}
+
+#[derive(Debug)]
+struct Server {
+    member: Member,
+    id: u64,
+    seed: u64,
+    requests: u32,
+    /// How far it is behind its turn.
+    credit: f64,
+    breaker: Breaker,
+    /// Whether its last request got a connection.
+    is_reachable: bool,
+    is_up: bool,
+    /// Checks in a row that contradict `is_up`.
+    contrary: u32,
+    /// When its slow start began.
+    started: Option<Duration>,
+}
+
+/// The hash of a key, which is the same on all nodes.
+pub fn hash(key: &[u8]) -> u64 {
+    xxh3_64(key)
+}
+
+impl Pool {
+    /// Changes the policy and the servers. Those that stay keep their state.
+    pub fn configure(&mut self, policy: Policy, members: Vec<Member>, now: Duration) {
+        let mut before = std::mem::take(&mut self.servers);
+        let started = (!before.is_empty()).then_some(now);
+        for member in members {
+            let known = before.iter().position(|it| it.member.url == member.url);
+            let mut server =
+                known.map_or_else(|| Server::new(&member, started), |at| before.swap_remove(at));
+            if known.is_none() {
+                self.ids += 1;
+                server.id = self.ids;
+            }
+            if server.member.weight == 0 {
+                server.started = started;
+            }
+            if policy.breaker.failures == 0 {
+                server.breaker = Breaker::CLOSED;
+            }
+            let is_up = server.is_up || !policy.is_checked;
+            self.servers.push(Server { member, credit: 0.0, is_up, ..server });
+        }
+        self.policy = policy;
+        self.keep_last();
+    }
+
+    /// Chooses a server of a version for a request.
+    ///
+    /// # Errors
+    ///
+    /// [`NoServer`]
+    pub fn lease(
+        &mut self,
+        version: &str,
+        selection: Selection,
+        excluded: &[Arc<str>],
+        now: Duration,
+    ) -> Result<Lease, NoServer> {
+        self.choose(|it| it.serves(version, excluded) && it.breaker.admits(now), selection, now)
+    }
+
+    /// Chooses also among the servers whose breakers are open. The request is an early probe.
+    ///
+    /// # Errors
+    ///
+    /// [`NoServer`]
+    pub fn lease_ignoring_breakers(
+        &mut self,
+        version: &str,
+        selection: Selection,
+        excluded: &[Arc<str>],
+        now: Duration,
+    ) -> Result<Lease, NoServer> {
+        self.choose(|it| it.serves(version, excluded), selection, now)
+    }
+
+    fn choose(
+        &mut self,
+        is_candidate: impl Fn(&Server) -> bool + Copy,
+        selection: Selection,
+        now: Duration,
+    ) -> Result<Lease, NoServer> {
+        let Policy { requests_max, slow_start, .. } = self.policy;
+        let score = |it: &Server| {
+            (is_candidate(it) && it.requests < requests_max)
+                .then(|| it.score(selection, it.weight(slow_start, now)))
+        };
+        let Some(top) = self.servers.iter().filter_map(score).max_by(f64::total_cmp) else {
+            let is_full = self.servers.iter().any(is_candidate);
+            return Err(if is_full { NoServer::Overloaded } else { NoServer::Unavailable });
+        };
+        // Only the best ones take turns: a server that was busy has saved none up.
+        let (mut best, mut total) = (None::<&mut Server>, 0.0);
+        for server in self.servers.iter_mut().filter(|it| score(it).is_some_and(|it| it >= top)) {
+            let weight = server.weight(slow_start, now);
+            (server.credit, total) = (server.credit + weight, total + weight);
+            best = best.filter(|it| it.credit >= server.credit).or(Some(server));
+        }
+        let server = best.expect("one has the top score");
+        server.credit -= total;
+        server.requests += 1;
+        Ok(Lease {
+            url: Arc::clone(&server.member.url),
+            id: server.id,
+            is_probe: server.breaker.begin(),
+        })
+    }
+
+    /// Notes what a request has shown, which is known before its response ends.
+    pub fn report(&mut self, lease: &mut Lease, outcome: Outcome, now: Duration) {
+        let is_probe = std::mem::take(&mut lease.is_probe);
+        if let Some(server) = self.servers.iter_mut().find(|it| it.id == lease.id) {
+            server.breaker.end(is_probe, outcome, self.policy.breaker, now);
+            if is_probe && outcome == Outcome::Success {
+                server.started = Some(now);
+            }
+            if outcome != Outcome::Abandoned {
+                server.is_reachable = outcome != Outcome::Failure;
+            }
+        }
+        if matches!(outcome, Outcome::RequestFailure | Outcome::Failure) {
+            self.keep_last();
+        }
+    }
+
+    /// Closes the breakers of reachable servers whose version has no other server left.
+    fn keep_last(&mut self) {
+        let is_closed = |it: &Server| matches!(it.breaker, Breaker::Closed { .. });
+        let is_usable = |it: &Server| it.is_reachable && it.is_up && it.member.weight > 0;
+        let (closed, open): (Vec<_>, Vec<_>) =
+            self.servers.iter_mut().filter(|it| is_usable(it)).partition(|it| is_closed(it));
+        for server in open {
+            if !closed.iter().any(|it| it.member.version == server.member.version) {
+                server.breaker = Breaker::CLOSED;
+            }
+        }
+    }
+
+    /// Ends a request.
+    pub fn release(&mut self, lease: &mut Lease) {
+        if lease.is_probe {
+            // The next probe is due at once, whatever the time.
+            self.report(lease, Outcome::Abandoned, Duration::ZERO);
+        }
+        if let Some(server) = self.servers.iter_mut().find(|it| it.id == lease.id) {
+            server.requests -= 1;
+        }
+    }
+
+    /// Notes the result of a health check, and says whether the server has gone up or down by it.
+    pub fn checked(&mut self, url: &str, has_passed: bool, now: Duration) -> bool {
+        let found = self.servers.iter_mut().find(|it| &*it.member.url == url);
+        let Some(server) = found.filter(|_| self.policy.is_checked) else { return false };
+        server.contrary = if has_passed == server.is_up { 0 } else { server.contrary + 1 };
+        let has_changed = server.contrary == CHECKS_IN_A_ROW;
+        if has_changed {
+            (server.is_up, server.contrary, server.started) = (has_passed, 0, Some(now));
+            self.keep_last();
+        }
+        has_changed
+    }
+
+    /// How each server stands.
+    pub fn status(&self, now: Duration) -> Vec<ServerStatus> {
+        let status = |it: &Server| {
+            let state = match it.breaker {
+                _ if it.member.weight == 0 => ServerState::Draining,
+                _ if !it.is_up => ServerState::Down,
+                Breaker::Closed { .. } => ServerState::Up,
+                Breaker::Open { until } if now < until => ServerState::Open,
+                Breaker::Open { .. } | Breaker::HalfOpen => ServerState::HalfOpen,
+            };
+            ServerStatus { url: Arc::clone(&it.member.url), state, requests: it.requests }
+        };
+        self.servers.iter().map(status).collect()
+    }
+}
+
+impl Server {
+    fn new(member: &Member, started: Option<Duration>) -> Self {
+        let (seed, breaker) = (hash(member.url.as_bytes()), Breaker::CLOSED);
+        let (id, requests, credit, contrary) = Default::default();
+        Self {
+            member: member.clone(),
+            id,
+            seed,
+            requests,
+            credit,
+            breaker,
+            is_reachable: true,
+            is_up: true,
+            contrary,
+            started,
+        }
+    }
+
+    fn serves(&self, version: &str, excluded: &[Arc<str>]) -> bool {
+        self.member.version == version
+            && self.member.weight > 0
+            && self.is_up
+            && !excluded.contains(&self.member.url)
+    }
+
+    fn weight(&self, slow_start: Duration, now: Duration) -> f64 {
+        let age = self.started.map(|it| now.saturating_sub(it)).filter(|it| *it < slow_start);
+        let part = age.map_or(1.0, |it| it.div_duration_f64(slow_start).max(SLOW_START_MIN));
+        f64::from(self.member.weight) * part
+    }
+
+    /// The highest one wins.
+    fn score(&self, selection: Selection, weight: f64) -> f64 {
+        match selection {
+            Selection::RoundRobin => 0.0,
+            Selection::LeastConnections => -f64::from(self.requests) / weight,
+            Selection::Hash(key) => {
+                let drawn = (xxh3_64_with_seed(&key.to_le_bytes(), self.seed) >> 32) as u32;
+                -weight / ((f64::from(drawn) + 0.5) / 2_f64.powi(32)).ln()
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const POLICY: Policy = Policy {
+        breaker: BreakerPolicy { failures: 1, open: Duration::from_secs(10) },
+        slow_start: Duration::from_secs(10),
+        requests_max: 4,
+        is_checked: true,
+    };
+
+    /// Servers `a`, `b` and so on.
+    fn members(weights: &[u32]) -> Vec<Member> {
+        let member = |(weight, url): (&u32, char)| Member {
+            url: url.to_string().into(),
+            version: String::new(),
+            weight: *weight,
+        };
+        weights.iter().zip('a'..='z').map(member).collect()
+    }
+
+    fn pool(weights: &[u32]) -> Pool {
+        let mut pool = Pool::default();
+        pool.configure(POLICY, members(weights), Duration::ZERO);
+        pool
+    }
+
+    /// The servers of some requests, each of which ends before the next.
+    fn picks(pool: &mut Pool, selection: fn(u64) -> Selection, count: u64, seconds: u64) -> String {
+        let now = Duration::from_secs(seconds);
+        let pick = |at| {
+            let mut lease = pool.lease("", selection(at), &[], now).ok()?;
+            pool.release(&mut lease);
+            Some(lease.url.to_string())
+        };
+        (0..count).filter_map(pick).collect()
+    }
+
+    #[test]
+    fn servers_take_turns_by_weight() {
+        let cases: [(&[u32], &str); 4] =
+            [(&[1, 1, 1], "abcabca"), (&[5, 1, 1], "aabacaa"), (&[0, 1], "bbbbbbb"), (&[0], "")];
+        for (weights, expected) in cases {
+            assert_eq!(picks(&mut pool(weights), |_| Selection::RoundRobin, 7, 0), expected);
+            assert_eq!(picks(&mut pool(weights), |_| Selection::LeastConnections, 7, 0), expected);
+        }
+    }
+
+    #[test]
+    fn the_least_busy_server_is_chosen_until_all_are_full() {
+        let mut pool = pool(&[1, 2]);
+        let mut lease = || pool.lease("", Selection::LeastConnections, &[], Duration::ZERO);
+        let held: String = (0..8).map(|_| lease().unwrap().url.to_string()).collect();
+        assert_eq!((&*held, lease().unwrap_err()), ("bababbaa", NoServer::Overloaded));
+    }
+
+    #[test]
+    fn a_server_that_was_busy_makes_up_no_turns() {
+        let mut pool = pool(&[1, 1]);
+        let mut held = pool.lease("", Selection::LeastConnections, &[], Duration::ZERO).unwrap();
+        assert_eq!(picks(&mut pool, |_| Selection::LeastConnections, 4, 0), "bbbb");
+        pool.release(&mut held);
+        assert_eq!(picks(&mut pool, |_| Selection::LeastConnections, 4, 0), "baba");
+    }
+
+    #[test]
+    fn a_server_that_goes_moves_only_its_own_keys() {
+        let [all, fewer] =
+            [[1, 1, 2], [1, 0, 2]].map(|it| picks(&mut pool(&it), Selection::Hash, 4_000, 0));
+        assert!((1_850..2_150).contains(&all.matches('c').count()));
+        assert!(all.chars().zip(fewer.chars()).all(|(old, new)| old == new || old == 'b'));
+    }
+
+    #[test]
+    fn failed_requests_take_a_server_out_only_while_another_one_is_left() {
+        use Outcome::{Failure, RequestFailure, Success};
+        for (outcomes, expected) in [
+            ([RequestFailure, Success], "bb"),
+            ([RequestFailure, RequestFailure], "ab"),
+            ([RequestFailure, Failure], "aa"),
+            ([Failure, RequestFailure], "bb"),
+            ([Failure, Failure], ""),
+        ] {
+            let (mut pool, now) = (pool(&[1, 1]), Duration::ZERO);
+            for (other, outcome) in ["b", "a"].into_iter().zip(outcomes) {
+                let mut lease =
+                    pool.lease("", Selection::RoundRobin, &[other.into()], now).unwrap();
+                pool.report(&mut lease, outcome, now);
+            }
+            assert_eq!(picks(&mut pool, |_| Selection::RoundRobin, 2, 0), expected, "{outcomes:?}");
+        }
+    }
+
+    #[test]
+    fn an_early_probe_keeps_no_request_out_and_closes_the_breaker() {
+        let (mut pool, now) = (pool(&[1, 0]), Duration::ZERO);
+        let lease = |pool: &mut Pool| {
+            pool.lease_ignoring_breakers("", Selection::RoundRobin, &[], now).unwrap()
+        };
+        for (outcome, expected) in
+            [(Outcome::Failure, ""), (Outcome::Failure, ""), (Outcome::Success, "aa")]
+        {
+            for mut held in [lease(&mut pool), lease(&mut pool)] {
+                assert_eq!(&*held.url, "a");
+                pool.report(&mut held, outcome, now);
+                pool.release(&mut held);
+            }
+            assert_eq!(picks(&mut pool, |_| Selection::RoundRobin, 2, 0), expected);
+        }
+    }
+
+    #[test]
+    fn a_failed_server_is_left_out_and_comes_back_slowly() {
+        let (mut pool, at) = (pool(&[1, 1]), Duration::from_secs);
+        let share = |pool: &mut Pool, now| {
+            picks(pool, |_| Selection::RoundRobin, 330, now).matches('a').count()
+        };
+        for (has_passed, expected) in
+            [(false, 165), (true, 165), (false, 165), (false, 0), (true, 0), (true, 30)]
+        {
+            pool.checked("a", has_passed, at(0));
+            assert_eq!(share(&mut pool, 0), expected);
+        }
+        assert_eq!([share(&mut pool, 5), share(&mut pool, 10)], [110, 165]);
+
+        let mut lease = pool.lease("", Selection::RoundRobin, &["b".into()], at(10)).unwrap();
+        pool.report(&mut lease, Outcome::Failure, at(10));
+        pool.configure(POLICY, members(&[2, 1]), at(11));
+        let status = pool.status(at(11)).remove(0);
+        assert_eq!(
+            (status.state, status.requests, share(&mut pool, 19)),
+            (ServerState::Open, 1, 0)
+        );
+    }
+}

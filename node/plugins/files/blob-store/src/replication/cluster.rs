@@ -1,0 +1,117 @@
+//! The port to the other nodes, and the placement of blobs on them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::meta::Roster;
+use cluster::placement::place;
+use cluster::slots::ShardId;
+use cluster::transport::NodeId;
+use entity::Time;
+use futures::future::BoxFuture;
+use runtime::client::Client;
+
+/// The [service](runtime::rpc) that answers for the copies of a node.
+pub const SERVICE: &str = "blobs.copies";
+
+/// The cluster, as one node reaches it. Production: a [`Client`]. Simulation: delay, loss, stale views.
+pub trait Cluster: Send + Sync {
+    /// What the node knows of all nodes now.
+    fn view(&self) -> View;
+
+    /// The time of day.
+    fn now(&self) -> Time;
+
+    /// Whether the disk of the node is nearly full.
+    fn is_full(&self) -> bool;
+
+    /// Has any node [answer](crate::replication::Replicas::answer) a request. It may be lost, and does not arrive twice.
+    fn call(&self, node: NodeId, request: Bytes, limit: Duration) -> BoxFuture<'_, Option<Bytes>>;
+}
+
+/// What a node knows of all nodes. Others may know something else.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct View {
+    /// The node itself.
+    pub me: NodeId,
+    /// Nodes, zones and weights.
+    pub roster: Arc<Roster>,
+    /// The nodes that are silent.
+    pub down: BTreeSet<NodeId>,
+    /// Those of them whose copies are made anew on others.
+    pub gone: BTreeSet<NodeId>,
+}
+
+impl View {
+    /// The nodes that may have copies and are waited for.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        let is_empty = |node: &NodeId| self.down.contains(node) && self.roster.is_evacuated(*node);
+        self.roster.nodes.keys().copied().filter(move |it| !self.gone.contains(it) && !is_empty(it))
+    }
+
+    pub(crate) fn up(&self) -> impl Iterator<Item = NodeId> {
+        self.nodes().filter(|it| !self.down.contains(it))
+    }
+
+    pub(crate) fn quorum(&self) -> usize {
+        quorum(self.roster.copies())
+    }
+
+    /// The nodes that should hold the blobs of a partition.
+    pub(crate) fn homes(&self, partition: u16) -> Vec<NodeId> {
+        self.placed(partition, &self.gone)
+    }
+
+    pub(crate) fn placed(&self, partition: u16, without: &BTreeSet<NodeId>) -> Vec<NodeId> {
+        place(ShardId(partition.into()), &self.roster.candidates(without), self.roster.copies())
+    }
+
+    /// All nodes in the order in which a reader asks them: itself, the homes in its zone, the other homes, the rest.
+    pub(crate) fn sources(&self, partition: u16) -> Vec<NodeId> {
+        let zone = |node: &NodeId| self.roster.nodes.get(node).map(|it| &it.zone);
+        let (homes, mut nodes) = (self.homes(partition), self.nodes().collect::<Vec<_>>());
+        nodes.sort_by_key(|it| {
+            let rank = homes.iter().position(|home| home == it);
+            (*it != self.me, rank.is_none(), zone(it) != zone(&self.me), rank)
+        });
+        nodes
+    }
+
+    pub(crate) fn takes_copies(&self) -> bool {
+        self.roster.weight(self.me) > 0
+    }
+
+    /// Whether blobs belong to the same nodes as in another view, and the same nodes are up.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        self.roster.candidates(&self.gone) == other.roster.candidates(&other.gone)
+            && self.roster.copies() == other.roster.copies()
+            && self.up().eq(other.up())
+    }
+}
+
+/// How many of the copies of a blob are synced before it counts as written.
+pub(crate) fn quorum(copies: usize) -> usize {
+    copies / 2 + 1
+}
+
+impl Cluster for Client {
+    fn view(&self) -> View {
+        let (roster, node) = (self.router().roster(), self.node());
+        let down = roster.nodes.keys().copied().filter(|it| node.silence(*it).is_some()).collect();
+        View { me: self.router().peers().me(), roster, down, gone: node.gone() }
+    }
+
+    fn now(&self) -> Time {
+        Self::now(self)
+    }
+
+    fn is_full(&self) -> bool {
+        self.node().disk().is_full()
+    }
+
+    fn call(&self, node: NodeId, request: Bytes, limit: Duration) -> BoxFuture<'_, Option<Bytes>> {
+        Box::pin(async move { self.node().rpc().call(node, SERVICE, request, limit).await.ok() })
+    }
+}

@@ -1,0 +1,236 @@
+//! Worker of the queue `media.process`.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::clamd::{Clamd, Verdict};
+use crate::image_sizes::{Made, PictureDecoder, make, make_decoded};
+use base::jobs::api::{Backoff, QueueSettings};
+use blobs::ByteStream;
+use blobs::file_storage::{FileName, FileStorage, is_quota};
+use bytes::{Bytes, BytesMut};
+use entity::Problem;
+use files::media::api::{
+    FileState, FileView, LibraryId, MediaJob, NoteProcessed, Outcome, ReadFile, Stored, Task,
+    UnknownFileError, queue,
+};
+use futures::{StreamExt, stream};
+use gateway::job_runner::{Failure, Job, JobHandle, Worker, run_bulk};
+use gateway::picture_memory::PictureMemory;
+use images::limits::FILE_BYTES_MAX;
+use images::{Format, ImageError, decoding_bytes, second_try};
+use runtime::calls::{ask, call};
+use runtime::client::Client;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use crate::pictures::videos::{START_BYTES, is_video};
+
+/// Files that a node works on at once: most of the time it waits for the scanner and the storage.
+const AT_ONCE: u32 = 4;
+
+/// Pictures that a node decodes at once. Each takes a processor, and up to hundreds of megabytes.
+const DECODED_AT_ONCE: usize = 1;
+
+/// Limit of each step of decoding a picture. So many steps as there are files at once stay within [`TIMEOUT`].
+const DECODING_MAX: Duration = Duration::from_mins(3);
+
+/// How long an attempt may take: longer than clamd may take for a file.
+const TIMEOUT: Duration = Duration::from_mins(15);
+
+/// Attempts at a file before its job is a dead letter. They take more than an hour: clamd may be down for
+/// that long.
+const ATTEMPTS_MAX: u32 = 12;
+
+/// The worker of uploaded files. Without a scanner every file counts as clean. Without a decoder, pictures in the formats
+/// that need it are plain files.
+pub(crate) fn worker(
+    storage: FileStorage,
+    scanner: Option<Clamd>,
+    decoder: Option<PictureDecoder>,
+    memory: PictureMemory,
+) -> Worker {
+    let decoding = Semaphore::new(DECODED_AT_ONCE);
+    let files = Arc::new(FileWorker { storage, scanner, decoder, decoding, memory });
+    let run = move |job: Job, handle: JobHandle| {
+        let files = Arc::clone(&files);
+        async move { files.run(job.read()?, handle.client()).await }
+    };
+    let backoff = Backoff { first_seconds: 5, max_seconds: 3_600 };
+    let attempts_max = Some(ATTEMPTS_MAX);
+    let settings = QueueSettings { attempts_max, backoff, ..QueueSettings::default() };
+    let mut worker = Worker::new(queue(), run);
+    (worker.settings, worker.at_once, worker.timeout) = (settings, AT_ONCE, TIMEOUT);
+    worker
+}
+
+struct FileWorker {
+    storage: FileStorage,
+    scanner: Option<Clamd>,
+    decoder: Option<PictureDecoder>,
+    /// Held while a picture is in memory.
+    decoding: Semaphore,
+    memory: PictureMemory,
+}
+
+impl FileWorker {
+    async fn run(&self, job: MediaJob, client: &Client) -> Result<(), Failure> {
+        match job.task {
+            Task::Process => self.process(job, client).await,
+            Task::Delete => self.delete(job, Stored::all().collect()).await,
+        }
+    }
+
+    /// Processes a file, unless an attempt before has reported it, and removes what is not shown of it.
+    async fn process(&self, job: MediaJob, client: &Client) -> Result<(), Failure> {
+        let (library, file) = (LibraryId(job.owner), job.file);
+        let find = async || ask(client, &library, &ReadFile { file }).await.map_err(Failure::retry);
+        if find().await?.is_ok_and(|it| it.state == FileState::Waiting) {
+            let note = NoteProcessed { file, outcome: self.judge(job, client).await? };
+            let noted = call(client, &library, &note).await.map_err(Failure::retry)?;
+            noted.map_err(|never| match never {})?;
+        }
+        match find().await? {
+            Ok(found) => self.delete(job, needless(&found)).await,
+            Err(UnknownFileError::Unknown) => self.delete(job, Stored::all().collect()).await,
+        }
+    }
+
+    /// Scans a file, and makes its sizes if it is a picture.
+    async fn judge(&self, job: MediaJob, client: &Client) -> Result<Outcome, Failure> {
+        if let Some(scanner) = &self.scanner {
+            match scanner.scan(self.read(job).await?).await? {
+                Verdict::Clean => {}
+                Verdict::Infected(signature) => return Ok(Outcome::Infected(signature)),
+                Verdict::TooLarge => return Ok(Outcome::TooLargeToScan),
+            }
+        }
+        let _turn = self.decoding.acquire().await?;
+        let picture = match recognise(self.read(job).await?).await? {
+            Recognised::Picture(picture) => picture,
+            Recognised::Video => return Ok(Outcome::Video),
+            Recognised::Other => return Ok(Outcome::Ready(None)),
+        };
+        let Made { picture, objects } = match self.make(job, client, picture).await? {
+            Ok(made) => made,
+            Err(outcome) => return Ok(outcome),
+        };
+        for (stored, bytes) in objects {
+            let mut bytes = stream::iter([Ok(bytes)]);
+            match self.storage.write(name(job), stored, &mut bytes).await {
+                Ok(_) => {}
+                // Its owner has to delete something first, so another attempt would not help.
+                Err(problem) if is_quota(&problem) => {
+                    return Ok(Outcome::Unreadable(problem.detail));
+                }
+                Err(problem) => return Err(retry(&problem)),
+            }
+        }
+        Ok(Outcome::Ready(Some(picture)))
+    }
+
+    /// Makes the sizes of a picture, or says what the file is instead. `media-worker` gets the second try.
+    async fn make(
+        &self,
+        job: MediaJob,
+        client: &Client,
+        file: Bytes,
+    ) -> io::Result<Result<Made, Outcome>> {
+        let is_foreign = Format::of(&file).is_some_and(Format::is_foreign);
+        if is_foreign && self.decoder.is_none() {
+            return Ok(Err(Outcome::Ready(None)));
+        }
+        let _reserved = match self.memory.reserve(file.clone(), decoding_bytes).await {
+            Ok(reserved) => reserved,
+            Err(error) => return Ok(Err(Outcome::Unreadable(error.to_string()))),
+        };
+        let bytes = file.clone();
+        let error = match compute(job, client, move |deadline| make(&bytes, deadline)).await {
+            Ok(made) => return Ok(Ok(made)),
+            Err(error) => error,
+        };
+        let unreadable = |error: ImageError| Outcome::Unreadable(error.to_string());
+        let Some(decoder) = self.decoder.as_ref().filter(|_| second_try(&file, &error)) else {
+            return Ok(Err(if is_foreign { Outcome::Ready(None) } else { unreadable(error) }));
+        };
+        Ok(match decoder.0(file.clone(), DECODING_MAX).await? {
+            Ok(it) => compute(job, client, move |deadline| make_decoded(&file, it, deadline))
+                .await
+                .map_err(unreadable),
+            Err(reason) => Err(Outcome::Unreadable(reason)),
+        })
+    }
+
+    async fn read(&self, job: MediaJob) -> Result<ByteStream, Failure> {
+        let key = Stored::Upload.key(job.file);
+        let found = self.storage.find(job.owner, key).await.map_err(|it| retry(&it))?;
+        let found = found.ok_or_else(|| Failure::retry("the uploaded bytes are not there"))?;
+        Ok(self.storage.read(&found, 0..found.size()))
+    }
+
+    async fn delete(&self, job: MediaJob, objects: Vec<Stored>) -> Result<(), Failure> {
+        if objects.is_empty() {
+            return Ok(());
+        }
+        self.storage.delete(name(job), objects).await.map_err(|it| retry(&it))
+    }
+}
+
+/// Makes sizes on a bulk thread, with a deadline that leaves out the wait for it.
+/// A decoder that panics has met a file that it does not know.
+async fn compute(
+    job: MediaJob,
+    client: &Client,
+    make: impl FnOnce(Instant) -> Result<Made, ImageError> + Send + 'static,
+) -> Result<Made, ImageError> {
+    run_bulk(client, || make(Instant::now() + DECODING_MAX)).await.unwrap_or_else(|error| {
+        tracing::warn!(file = %job.file, %error, "decoding a picture failed");
+        Err(ImageError::Damaged { reason: "the decoder has failed".to_owned() })
+    })
+}
+
+/// The objects that a reported file does not need.
+fn needless(file: &FileView) -> Vec<Stored> {
+    match file.state {
+        FileState::Waiting | FileState::Ready => Vec::new(),
+        // Its owner may have no other copy.
+        FileState::Unreadable => Stored::all().filter(|it| *it != Stored::Upload).collect(),
+        FileState::Infected | FileState::TooLargeToScan => Stored::all().collect(),
+    }
+}
+
+fn name(MediaJob { owner, file, .. }: MediaJob) -> FileName {
+    FileName { owner, file }
+}
+
+fn retry(problem: &Problem) -> Failure {
+    Failure::retry(format!("{}: {}", problem.class.code, problem.detail))
+}
+
+/// Type of a file, recognised from its beginning.
+enum Recognised {
+    /// A picture, up to the first byte that is too much.
+    Picture(Bytes),
+    Video,
+    Other,
+}
+
+/// Reads the beginning of a file, and all of it if that is how a picture begins.
+async fn recognise(mut file: ByteStream) -> io::Result<Recognised> {
+    let mut read = BytesMut::new();
+    while let Some(piece) = file.next().await.transpose()? {
+        read.extend_from_slice(&piece);
+        if read.len() >= START_BYTES && Format::of(&read).is_none() {
+            break;
+        }
+        if read.len() > FILE_BYTES_MAX {
+            break;
+        }
+    }
+    Ok(match Format::of(&read) {
+        Some(_) => Recognised::Picture(read.freeze()),
+        None if is_video(&read) => Recognised::Video,
+        None => Recognised::Other,
+    })
+}

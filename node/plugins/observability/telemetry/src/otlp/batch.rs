@@ -1,0 +1,256 @@
+//! Batches: the bodies of export requests. Encoded batches of one signal may be concatenated.
+
+use std::ops::Range;
+
+use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
+use opentelemetry_proto::tonic::collector::trace::v1::{
+    ExportTracePartialSuccess, ExportTraceServiceRequest, ExportTraceServiceResponse,
+};
+use prost::Message;
+use prost::encoding::decode_varint;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::otlp::repair::repaired;
+
+/// Most nested messages and strings of a batch. Two bytes on the wire can take 700 in memory, since a list of one span
+/// has room for four. A collector's largest batch, of 8,192 spans, has about half as many.
+const FIELDS_MAX: usize = 1_000_000;
+
+/// Deepest nesting that prost decodes.
+const DEPTH_MAX: usize = 100;
+
+/// A kind of telemetry.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub enum Signal {
+    /// Spans.
+    Traces,
+    /// Log lines.
+    Logs,
+}
+
+/// How a batch is written.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Encoding {
+    /// Binary Protobuf.
+    Protobuf,
+    /// The JSON of OTLP, with hexadecimal ids.
+    Json,
+}
+
+/// Spans or log lines, by their resource and scope.
+#[derive(Clone, Debug)]
+pub struct Batch(pub(crate) Request);
+
+#[derive(Clone, Debug)]
+pub(crate) enum Request {
+    Traces(ExportTraceServiceRequest),
+    Logs(ExportLogsServiceRequest),
+}
+
+/// Why bytes are no batch.
+#[derive(Debug, thiserror::Error)]
+pub enum DecodeError {
+    /// It has more than `FIELDS_MAX` fields.
+    #[error("it has more than {FIELDS_MAX} fields")]
+    TooLarge,
+    /// It is not the expected Protobuf.
+    #[error(transparent)]
+    Protobuf(#[from] prost::DecodeError),
+    /// It is not the expected JSON.
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+}
+
+impl Signal {
+    /// Its name in the paths of OTLP.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Traces => "traces",
+            Self::Logs => "logs",
+        }
+    }
+
+    /// The body of the response to a batch of which some records were rejected, or none.
+    pub fn response(self, encoding: Encoding, rejected: u64, why: &str) -> Vec<u8> {
+        let field = if self == Self::Traces { "rejectedSpans" } else { "rejectedLogRecords" };
+        response(field, encoding, rejected, why)
+    }
+
+    /// How many records a receiver has rejected, by its response in Protobuf.
+    pub fn rejected(response: &[u8]) -> u64 {
+        let partial = ExportTraceServiceResponse::decode(response).ok();
+        partial.and_then(|it| it.partial_success).map_or(0, |it| it.rejected_spans.unsigned_abs())
+    }
+}
+
+impl Batch {
+    /// Decodes what a client has sent.
+    ///
+    /// # Errors
+    ///
+    /// [`DecodeError`]
+    pub fn decode(signal: Signal, encoding: Encoding, bytes: &[u8]) -> Result<Self, DecodeError> {
+        Ok(Self(match signal {
+            Signal::Traces => Request::Traces(decode(encoding, bytes)?),
+            Signal::Logs => Request::Logs(decode(encoding, bytes)?),
+        }))
+    }
+
+    /// Decodes what [`Batch::encode`] has written.
+    ///
+    /// # Errors
+    ///
+    /// The bytes are damaged.
+    pub fn decode_stored(signal: Signal, bytes: &[u8]) -> Result<Self, DecodeError> {
+        Ok(Self(match signal {
+            Signal::Traces => Request::Traces(Message::decode(bytes)?),
+            Signal::Logs => Request::Logs(Message::decode(bytes)?),
+        }))
+    }
+
+    /// A copy with only the records at some positions.
+    #[must_use]
+    pub fn slice(&self, positions: &Range<u64>) -> Self {
+        let (mut copy, mut position) = (self.clone(), 0);
+        let mut is_kept = || {
+            position += 1;
+            positions.contains(&(position - 1))
+        };
+        match &mut copy.0 {
+            Request::Traces(request) => request.resource_spans.retain_mut(|group| {
+                group.scope_spans.retain_mut(|it| {
+                    it.spans.retain(|_| is_kept());
+                    !it.spans.is_empty()
+                });
+                !group.scope_spans.is_empty()
+            }),
+            Request::Logs(request) => request.resource_logs.retain_mut(|group| {
+                group.scope_logs.retain_mut(|it| {
+                    it.log_records.retain(|_| is_kept());
+                    !it.log_records.is_empty()
+                });
+                !group.scope_logs.is_empty()
+            }),
+        }
+        copy
+    }
+
+    /// Encodes it as Protobuf.
+    pub fn encode(&self) -> Vec<u8> {
+        match &self.0 {
+            Request::Traces(request) => request.encode_to_vec(),
+            Request::Logs(request) => request.encode_to_vec(),
+        }
+    }
+}
+
+/// The body of a response. `field` is what JSON calls the number of rejected records.
+pub(crate) fn response(field: &str, encoding: Encoding, rejected: u64, why: &str) -> Vec<u8> {
+    match encoding {
+        Encoding::Json if rejected == 0 => b"{}".to_vec(),
+        Encoding::Json => {
+            let partial = json!({ field: rejected.to_string(), "errorMessage": why });
+            json!({ "partialSuccess": partial }).to_string().into_bytes()
+        }
+        // The responses of all signals have the same field numbers.
+        Encoding::Protobuf => {
+            let (rejected_spans, error_message) = (rejected.cast_signed(), why.to_owned());
+            let partial = ExportTracePartialSuccess { rejected_spans, error_message };
+            let partial_success = (rejected > 0).then_some(partial);
+            ExportTraceServiceResponse { partial_success }.encode_to_vec()
+        }
+    }
+}
+
+/// Decodes the request of a client within [`FIELDS_MAX`].
+pub(crate) fn decode<T: Default + DeserializeOwned + Message>(
+    encoding: Encoding,
+    bytes: &[u8],
+) -> Result<T, DecodeError> {
+    let mut fields = 0;
+    match encoding {
+        Encoding::Json => fields = memchr::memchr_iter(b'{', bytes).count(),
+        Encoding::Protobuf => count_fields(bytes, 0, &mut fields),
+    }
+    match encoding {
+        _ if fields > FIELDS_MAX => Err(DecodeError::TooLarge),
+        Encoding::Json => Ok(from_json(bytes)?),
+        Encoding::Protobuf => Ok(T::decode(bytes)?),
+    }
+}
+
+fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> serde_json::Result<T> {
+    serde_json::from_slice(bytes).or_else(|error| from_repaired(bytes).unwrap_or(Err(error)))
+}
+
+/// None if it is too large: a repair holds every value in memory, also those that are no objects.
+pub(crate) fn from_repaired<T: DeserializeOwned>(bytes: &[u8]) -> Option<serde_json::Result<T>> {
+    let is_small = memchr::memchr2_iter(b',', b'[', bytes).count() <= FIELDS_MAX;
+    is_small.then(|| serde_json::from_value(repaired(bytes)?))
+}
+
+/// Counts the length-delimited fields of a message without its schema, up to just above [`FIELDS_MAX`]. A string that
+/// happens to look like a message adds a few.
+fn count_fields(mut bytes: &[u8], depth: usize, count: &mut usize) {
+    while *count <= FIELDS_MAX
+        && let Ok(key) = decode_varint(&mut bytes)
+    {
+        let length = match key & 7 {
+            0 => decode_varint(&mut bytes).map(|_| 0),
+            1 => Ok(8),
+            2 => decode_varint(&mut bytes),
+            5 => Ok(4),
+            // The marks of groups, which prost skips.
+            _ => Ok(0),
+        };
+        let length = length.ok().and_then(|it| usize::try_from(it).ok());
+        let Some((field, rest)) = length.and_then(|it| bytes.split_at_checked(it)) else { return };
+        if key & 7 == 2 {
+            *count += 1;
+            if depth < DEPTH_MAX {
+                count_fields(field, depth + 1, count);
+            }
+        }
+        bytes = rest;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::Time;
+
+    use super::*;
+
+    #[test]
+    fn a_small_body_of_countless_empty_messages_is_refused_before_it_is_decoded() {
+        let refused = Batch::decode(Signal::Traces, Encoding::Protobuf, &[10, 0].repeat(2_000_000));
+        assert!(matches!(refused, Err(DecodeError::TooLarge)));
+        let json = format!("{{\"resourceLogs\": [{}{{}}]}}", "{},".repeat(FIELDS_MAX));
+        let refused = Batch::decode(Signal::Logs, Encoding::Json, json.as_bytes());
+        assert!(matches!(refused, Err(DecodeError::TooLarge)));
+    }
+
+    #[test]
+    fn arbitrary_input_is_refused_or_stored_as_it_was_accepted() {
+        let line =
+            r#"{"resourceLogs": [{"scopeLogs": [{"logRecords": [{"body": {"intValue": 1}}]}]}]}"#;
+        let binary = Batch::decode(Signal::Logs, Encoding::Json, line.as_bytes()).unwrap().encode();
+        // The costliest shapes: a thousand scopes with one empty record each, and one scope with 1,025.
+        let sparse = [&[10, 0xa0, 0x1f][..], &[18, 2, 18, 0].repeat(1_000)].concat();
+        let dense = [&[10, 0x85, 0x10, 18, 0x82, 0x10][..], &[18, 0].repeat(1_025)].concat();
+        let seeds = [line.as_bytes(), &binary, &sparse, &dense];
+        fuzz::target("otlp").seeds(seeds).growth(512).run(|bytes| {
+            for signal in [Signal::Traces, Signal::Logs] {
+                for encoding in [Encoding::Json, Encoding::Protobuf] {
+                    let Ok(mut batch) = Batch::decode(signal, encoding, bytes) else { continue };
+                    let accepted = batch.sanitize(Time(1 << 50), Time(0));
+                    let groups = Batch::decode_stored(signal, &batch.encode()).unwrap().groups();
+                    let stored: usize = groups.iter().map(|it| it.records.len()).sum();
+                    assert_eq!(stored as u64, accepted.count);
+                }
+            }
+        });
+    }
+}

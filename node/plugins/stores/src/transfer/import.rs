@@ -1,0 +1,108 @@
+//! Import in three passes over the source: check, copy, compare.
+
+use std::collections::BTreeMap;
+
+use rdb::Value;
+use rdb::file::{Item, Key};
+
+use crate::transfer::Error;
+use crate::transfer::compare::Comparison;
+use crate::transfer::report::{Output, Report, library_name};
+use crate::transfer::server::Server;
+use crate::transfer::source::{Batch, Source};
+use crate::transfer::write::Writer;
+
+/// How an import treats obstacles.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Options {
+    /// Overwrites the keys and libraries that the store has already.
+    pub replaces: bool,
+    /// Goes on without the keys whose type or database the store does not have.
+    pub skips_unsupported: bool,
+}
+
+/// Copies an RDB file or the Redis at a URL into the store at a URL, and reports each difference that remains. A repeat
+/// continues an import that was interrupted.
+///
+/// # Errors
+///
+/// [`Error`]; success means that the store has all that was not skipped.
+pub fn import(
+    source: &str,
+    store: &str,
+    options: Options,
+    to: &mut dyn Output,
+) -> Result<(), Error> {
+    let checked = Source::open(source).and_then(|mut source| {
+        let mut store = Server::store(store)?;
+        match check(&mut source, &store.databases()?, to)? {
+            count @ 1.. if !options.skips_unsupported => Err(Error::Unsupported(count)),
+            _ => Ok((source, store)),
+        }
+    });
+    let (mut source, mut store) = checked.map_err(|it| Error::NotStarted(it.into()))?;
+    copy(&mut source, Writer { store: &mut store, replaces: options.replaces }, to)
+        .and_then(|()| Comparison::run(&mut source, store, to))
+        .map_err(|it| Error::Interrupted(it.into()))?
+        .verdict(options)
+}
+
+/// Marks a key as unsupported if its database is not among those of the store.
+pub(crate) fn admit(item: Item, databases: &BTreeMap<u64, u64>) -> Item {
+    if let Item::Key(key, _) = &item
+        && !databases.contains_key(&key.database)
+    {
+        let reason = format!("the last database of the store is {}", databases.len() - 1);
+        return Item::Unsupported(key.clone(), reason);
+    }
+    item
+}
+
+/// Decodes the whole source. Reports what the store cannot hold, and counts such keys.
+pub(crate) fn check(
+    source: &mut Source,
+    databases: &BTreeMap<u64, u64>,
+    to: &mut dyn Output,
+) -> Result<u64, Error> {
+    let (mut report, mut count) = (Report::new(to, "checking"), 0);
+    if let Source::Server(server) = source
+        && server.is_cluster()?
+    {
+        report.finding(
+            "note",
+            "a node of Redis Cluster has only its own keys; import each primary",
+        )?;
+    }
+    source.visit(&mut report, |report, item| match admit(item, databases) {
+        Item::Key(..) | Item::Library(_) => Ok(()),
+        Item::Unsupported(key, reason) => {
+            count += 1;
+            report.key("unsupported", &key, Some(&reason))
+        }
+        Item::ModuleData(name) => report
+            .finding("note", &format!("the module data {name} belongs to no key, and is left out")),
+    })?;
+    Ok(count)
+}
+
+fn copy(source: &mut Source, mut writer: Writer<'_>, to: &mut dyn Output) -> Result<(), Error> {
+    let (mut report, mut batch) = (Report::new(to, "copying"), Batch::default());
+    let databases = writer.store.databases()?;
+    source.visit(&mut report, |report, item| match admit(item, &databases) {
+        Item::Key(key, value) => copy_keys(batch.push(key, value), &mut writer, report),
+        Item::Library(source) => writer.library(&source)?.map_or(Ok(()), |error| {
+            report.finding("refused", &format!("{}: {error}", library_name(&source)))
+        }),
+        Item::Unsupported(..) | Item::ModuleData(_) => Ok(()),
+    })?;
+    copy_keys(batch.keys, &mut writer, &mut report)
+}
+
+fn copy_keys(
+    keys: Vec<(Key, Value)>,
+    writer: &mut Writer<'_>,
+    report: &mut Report<'_>,
+) -> Result<(), Error> {
+    let refused = writer.keys(keys)?;
+    refused.iter().try_for_each(|(key, error)| report.key("refused", key, Some(error)))
+}
