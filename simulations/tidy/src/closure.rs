@@ -10,8 +10,8 @@ use crate::manifest;
 const LIBRARY: &str = "roost";
 
 /// Our crates in the closure. Of the services it has only `base`.
-const OURS: &str = "authentication backup base blob-replication blob-store boot centrifugo chance client cluster config engine \
-    engine-fjall entity entity-derive fdb gateway job-runner jwt operator outbound probe quic raft runtime server \
+const OURS: &str = "authentication backup base blob-store boot centrifugo client cluster config engine \
+    engine-fjall entity entity-derive fdb gateway jwt operator outbound probe quic raft runtime server \
     simulator tasks wal workload";
 
 /// The crates of others that these name.

@@ -10,97 +10,84 @@ use crate::paths::{Path, paths};
 /// What code that runs in a node is built with.
 const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
-/// The crates that any plugin may use besides.
-const PLUGIN: &str =
-    "actors/* boot client gateway node/libs/* job-runner blob-maintenance key-migration";
+/// The crates of services.
+const SERVICES: &str = "actors/* stores";
 
-/// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
-/// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
+/// The crates that any plugin may use besides these and [`RUNTIME`].
+const PLUGIN: &str = "blob-maintenance blob-store blobs boot client confine gateway images jwt key-migration outbound";
+
+/// The crate that has all services. Only a row that names it allows it.
+const ALL_SERVICES: &str = "actors";
+
+/// Crates, and which of our crates those are built with. Both are names, or `a/*` for the crates directly in the folder
+/// `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
 const LAYERS: &[(&str, &[&str])] = &[
-    ("cluster/entity", &["entity-derive"]),
+    ("entity", &["entity-derive"]),
     ("cluster", &["entity probe"]),
-    ("cluster/wal", &["probe"]),
-    ("cluster/engine", &["entity"]),
-    ("cluster/engine/fjall", &["engine entity"]),
-    ("cluster/raft", &["cluster engine entity probe tasks wal"]),
-    ("cluster/quic", &["cluster entity tasks"]),
-    ("cluster/fdb", &["cluster entity probe tasks"]),
-    ("cluster/fdb/client", &["entity fdb tasks"]),
-    ("cluster/runtime", &["cluster engine entity fdb probe raft tasks wal"]),
-    ("simulations/workload", &["chance entity"]),
-    ("simulations/simulator", &["base chance cluster entity workload"]),
+    ("wal", &["probe"]),
+    ("engine engine-fjall", &["engine entity"]),
+    ("raft", &["cluster engine entity probe tasks wal"]),
+    ("quic", &["cluster entity tasks"]),
+    ("fdb", &["cluster entity probe tasks"]),
+    ("fdb-client", &["entity fdb tasks"]),
+    ("runtime", &["cluster engine entity fdb probe raft tasks wal"]),
+    ("workload", &["entity"]),
+    ("simulator", &["base cluster entity workload"]),
     // What a service is simulated with is in its folder, and in nothing that ships.
-    ("actors/keys", &["actors/* actors/keys/* entity probe workload"]),
-    ("actors/keys/*", &["resp"]),
-    ("actors/social", &["actors/* entity markup probe workload"]),
-    ("actors/social/*", &["base entity"]),
-    ("actors/*", &["actors/* entity probe workload"]),
-    ("actors", &["actors/* entity probe workload"]),
-    ("actors/examples/*", &["roost"]),
-    ("node/boot", &["cluster cluster/* engine-fjall"]),
-    ("node/client", &[RUNTIME, "base boot"]),
-    ("node/demo", &["boot client"]),
-    ("node/libs/store-transfer", &["rdb"]),
-    ("node/libs/*", &[RUNTIME, "actors/* node/libs/*"]),
-    ("node/workers/job-runner", &[RUNTIME, "base"]),
-    ("node/gateway", &[RUNTIME, "base boot job-runner"]),
-    ("node/authentication", &[RUNTIME, "base boot gateway jwt outbound"]),
-    ("node/operator", &[RUNTIME, "base blob-store boot client fdb gateway job-runner"]),
-    ("node/workers/monitoring", &[RUNTIME, "gateway operator otlp outbound senders telemetry"]),
-    ("node/workers/backup", &[RUNTIME, "base boot fdb gateway node/libs/*"]),
-    ("node/workers/partial-restore", &[RUNTIME, PLUGIN, "backup engine engine-fjall"]),
-    ("node/workers/functions", &[RUNTIME, PLUGIN, "proxy resp"]),
-    ("node/workers/*", &[RUNTIME, PLUGIN]),
-    // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
-    ("node/protocols/drive", &[RUNTIME, "drive files gateway node/libs/* proxy uploads"]),
-    (
-        "node/protocols/streaming",
-        &[RUNTIME, "files gateway moderation node/libs/* proxy uploads video"],
-    ),
-    ("node/protocols/uploads", &[RUNTIME, PLUGIN, "pictures proxy"]),
-    ("node/protocols/web-app", &[RUNTIME, PLUGIN, "web"]),
-    ("node/protocols/*", &[RUNTIME, PLUGIN, "proxy resp"]),
-    // FFmpeg stays in this process.
-    ("node/media-worker", &["confine transcode"]),
-    ("node/tools/sync", &["base boot client drive entity"]),
-    (
-        "node/tools/*",
-        &[RUNTIME, "boot client cluster/* drive-sync engine-fjall node/libs/* node/workers/*"],
-    ),
+    ("stores", &[SERVICES, "actors/stores/* entity probe workload"]),
+    ("actors actors/*", &[SERVICES, "entity probe workload"]),
+    ("actors/stores/*", &["resp"]),
+    ("actors/examples/* faulty", &["roost"]),
+    ("boot", &["cluster/*"]),
+    ("jwt outbound", &[RUNTIME, "outbound"]),
+    ("client gateway", &[RUNTIME, "base boot"]),
+    ("authentication", &[RUNTIME, "base boot gateway jwt outbound"]),
+    ("operator", &[RUNTIME, "base blob-store boot client fdb gateway"]),
     // It names no service.
+    ("server", &[RUNTIME, "backup boot client cluster/* gateway operator"]),
+    ("roost", &[RUNTIME, "backup base centrifugo node/core/* simulator"]),
+    // The libraries of plugins do not see the gateway. FFmpeg stays in `media-worker`.
+    ("images isolate transcode web-pages", &["confine tasks"]),
+    ("media-worker", &["confine transcode"]),
+    ("blob-store blobs search-view", &[RUNTIME, "base blob-store files search"]),
+    ("backup", &[RUNTIME, "base blob-store boot fdb gateway"]),
+    // Plugins use each other only as these rows say.
+    ("crawler-plugin", &[RUNTIME, SERVICES, PLUGIN, "web-pages"]),
+    ("drive-plugin media", &[RUNTIME, SERVICES, PLUGIN, "media proxy transcode"]),
+    ("functions", &[RUNTIME, SERVICES, PLUGIN, "isolate proxy resp"]),
+    ("maintenance", &[RUNTIME, SERVICES, PLUGIN, "backup engine engine-fjall"]),
+    ("monitoring", &[RUNTIME, "gateway operator outbound senders telemetry"]),
+    ("redis-port", &[RUNTIME, SERVICES, PLUGIN, "rdb resp"]),
+    ("search-plugin", &[RUNTIME, SERVICES, PLUGIN, "search-view"]),
+    ("node/plugins/* node/plugins/*/*", &[RUNTIME, SERVICES, PLUGIN]),
+    ("demo drive-sync", &["base boot client drive entity"]),
     (
-        "node/server",
+        "bench",
         &[
             RUNTIME,
-            "backup boot client cluster/* engine-fjall fdb-client gateway operator job-runner",
+            "blobs boot client cluster/* drive-sync images media search-plugin senders testkit",
         ],
     ),
-    ("node/roost", &[RUNTIME, "backup base centrifugo node/* outbound job-runner simulator"]),
-    ("node/tests/faulty", &["roost"]),
-    ("node/tests/rig", &[RUNTIME, "boot gateway node roost server testkit"]),
+    ("rig", &[RUNTIME, "boot gateway node roost server testkit"]),
     // Only the program and the simulations are built with all services.
-    ("node", &[RUNTIME, "actors node/* node/protocols/* node/workers/*", "drive-sync roost-new"]),
+    (
+        "node",
+        &[
+            RUNTIME,
+            "actors node/core/* node/plugins/* node/plugins/*/*",
+            "demo drive-sync roost roost-new",
+        ],
+    ),
     (
         "simulations",
         &[RUNTIME, "actors boot centrifugo cluster/* gateway search-view simulations/*"],
     ),
     // It sees no node from within: processes are asked as their clients ask them.
-    ("simulations/chaos", &["chance cluster entity local-cluster"]),
-    ("simulations/*", &[]),
-    ("cluster/*", &[]),
-    ("config", &[]),
-    ("node/web", &[]),
+    ("chaos", &["cluster entity testkit workload"]),
 ];
 
 /// The crates that must not see a runtime or I/O, so that a handler cannot either.
-const PURE: [&str; 6] = [
-    "actors",
-    "actors/*",
-    "actors/keys/*",
-    "actors/social/*",
-    "cluster/entity",
-    "simulations/workload",
-];
+const PURE: &str = "actors actors/* actors/stores/* entity workload";
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
 const PURE_DEPENDENCIES: [&str; 26] = [
@@ -136,8 +123,24 @@ const PURE_DEPENDENCIES: [&str; 26] = [
 const BACK_DOORS: [[&str; 2]; 3] =
     [["Caller", "Operator"], ["driver", "Drive"], ["runtime", "calls"]];
 
-/// The protocol that has work of its own as the operator: it renders channels, and keeps those of the operator's back ends.
-const WITH_OWN_WORK: &str = "node/protocols/centrifugo/";
+/// The plugins that have work of their own, which they do as the operator. `centrifugo` renders channels, and keeps those
+/// of the operator's back ends. All others only serve callers.
+const WITH_OWN_WORK: &[&str] = &[
+    "backup/",
+    "centrifugo/",
+    "crawler/crawler-plugin/",
+    "edge/acme/",
+    "edge/functions/",
+    "files/blob-maintenance/",
+    "files/blobs/",
+    "files/media/src/pictures/",
+    "files/media/src/video/",
+    "maintenance/",
+    "migrations/",
+    "search/search-view/",
+    "social/senders/",
+    "warehouse/",
+];
 
 /// The folder of each of our crates, with its name and its manifest.
 pub fn crates(files: &[File]) -> impl Iterator<Item = (&str, &str, &File)> {
@@ -152,14 +155,13 @@ pub fn edges(files: &[File]) -> Vec<Fault> {
         crates(files).map(|(folder, name, _)| (name, folder)).collect();
     let mut faults = Vec::new();
     for (folder, package, file) in crates(files) {
-        let row = LAYERS.iter().find(|it| fits(it.0, folder));
-        let allowed: Vec<&str> =
-            row.iter().flat_map(|it| it.1).flat_map(|it| it.split(' ')).collect();
-        let is_pure = PURE.iter().any(|it| fits(it, folder));
+        let row = LAYERS.iter().find(|it| fits(it.0, package, folder));
+        let allowed = row.map_or(&[][..], |it| it.1);
+        let is_pure = fits(PURE, package, folder);
         for dependency in manifest::dependencies(&file.text) {
             let name = dependency.name.as_str();
             let message = match folders.get(name) {
-                Some(folder) if !allowed.iter().any(|it| *it == name || fits(it, folder)) => {
+                Some(folder) if !allowed.iter().any(|it| fits(it, name, folder)) => {
                     format!("`{package}` must not see `{name}`")
                 }
                 None if is_pure && !PURE_DEPENDENCIES.contains(&name) => {
@@ -173,16 +175,22 @@ pub fn edges(files: &[File]) -> Vec<Fault> {
     faults
 }
 
-fn fits(pattern: &str, folder: &str) -> bool {
-    match pattern.strip_suffix("/*") {
-        Some(parent) => folder.rsplit_once('/').is_some_and(|it| it.0 == parent),
-        None => pattern == folder,
-    }
+/// Whether one of `patterns` stands for a crate.
+fn fits(patterns: &str, package: &str, folder: &str) -> bool {
+    let is_in = |pattern: &str| {
+        let (wanted, parts) = (pattern.split('/'), folder.split('/'));
+        wanted.clone().count() == parts.clone().count()
+            && wanted.zip(parts).all(|(it, part)| it == "*" || it == part)
+    };
+    patterns
+        .split(' ')
+        .any(|it| it == package || (it.ends_with("/*") && package != ALL_SERVICES && is_in(it)))
 }
 
-/// Finds protocols that go around the gateway's admission.
+/// Finds plugins that go around the gateway's admission.
 pub fn back_doors(file: &File) -> Vec<Fault> {
-    if !file.path.starts_with("node/protocols/") || file.path.starts_with(WITH_OWN_WORK) {
+    let within = file.path.strip_prefix("node/plugins/");
+    if within.is_none_or(|path| WITH_OWN_WORK.iter().any(|it| path.starts_with(it))) {
         return Vec::new();
     }
     let is_back_door =
@@ -217,9 +225,12 @@ pub fn insides(files: &[File]) -> Vec<Fault> {
 /// Where openraft is translated to us, and back.
 const RAFT: &str = "cluster/raft/";
 
+/// The tests of that translation.
+const RAFT_TESTS: &str = "cluster/raft-tests/";
+
 /// Finds files elsewhere that name openraft.
 pub fn raft_library(file: &File) -> Vec<Fault> {
-    if file.path.starts_with(RAFT) {
+    if file.path.starts_with(RAFT) || file.path.starts_with(RAFT_TESTS) {
         return Vec::new();
     }
     let named = paths(file).into_iter().filter(|it| it.begins(&["openraft"]));
@@ -251,9 +262,14 @@ mod tests {
             let text = format!("[package]\nname = \"{name}\"\n[dependencies]\n{dependencies}");
             File::new(&format!("{folder}/Cargo.toml"), &text)
         };
-        let others = ["actors", "actors/base", "cluster", "node/gateway", "node/protocols/s3"];
-        let mut files =
-            Vec::from(others.map(|it| manifest(it, it.rsplit('/').next().unwrap_or(it), "")));
+        let others = [
+            ("actors/all", "actors"),
+            ("actors/base", "base"),
+            ("cluster/core", "cluster"),
+            ("node/core/gateway", "gateway"),
+            ("node/plugins/files/s3", "s3"),
+        ];
+        let mut files = Vec::from(others.map(|(folder, name)| manifest(folder, name, "")));
         files.push(manifest(folder, "new", dependencies));
         let lines: Vec<usize> = edges(&files).iter().map(|it| it.line).collect();
         assert_eq!(lines, expected, "{folder}");
@@ -267,17 +283,9 @@ mod tests {
             &[5, 6],
         );
         check_edges("actors/kv", "base.workspace = true\n[dev-dependencies]\ntokio = \"1\"\n", &[]);
-        check_edges(
-            "node/protocols/resp",
-            "base.workspace = true\ngateway.workspace = true\n",
-            &[],
-        );
-        check_edges(
-            "node/protocols/resp",
-            "actors.workspace = true\ns3.workspace = true\n",
-            &[4, 5],
-        );
-        check_edges("node/libs/search", "gateway.workspace = true\n", &[4]);
+        check_edges("node/plugins/mqtt", "base.workspace = true\ngateway.workspace = true\n", &[]);
+        check_edges("node/plugins/mqtt", "actors.workspace = true\ns3.workspace = true\n", &[4, 5]);
+        check_edges("node/core/cache", "gateway.workspace = true\n", &[4]);
         check_edges("surprise", "cluster.workspace = true\n", &[4]);
     }
 
@@ -285,8 +293,8 @@ mod tests {
     fn back_doors_are_found() {
         let check = |path: &str, text: &str| back_doors(&File::new(path, text)).len();
         let text = "use runtime::calls::call;\nconst A: Caller = Caller::Operator;\n";
-        assert_eq!(check("node/protocols/s3/src/a.rs", text), 2);
-        assert_eq!(check("node/workers/video/src/a.rs", text), 0);
+        assert_eq!(check("node/plugins/files/s3/src/a.rs", text), 2);
+        assert_eq!(check("node/plugins/files/media/src/video/a.rs", text), 0);
     }
 
     #[track_caller]
@@ -322,6 +330,6 @@ mod tests {
         let check = |path: &str, text: &str| raft_library(&File::new(path, text)).len();
         assert_eq!(check("cluster/raft/src/group.rs", "use openraft::Raft;\n"), 0);
         assert_eq!(check("b.rs", "// openraft::Raft\nconst A: &str = \"openraft::Raft\";\n"), 0);
-        assert_eq!(check("cluster/src/slots.rs", "use openraft::Raft;\n"), 1);
+        assert_eq!(check("cluster/core/src/slots.rs", "use openraft::Raft;\n"), 1);
     }
 }

@@ -23,11 +23,13 @@ const BANNED_CRATES: [(&str, &str); 2] =
     [("rand", "chance is an argument"), ("tokio", "tasks belong to the edge")];
 
 /// Where ports are driven: there are tasks, and the production side of a port may block.
-const DRIVERS: [&str; 8] = [
+const DRIVERS: [&str; 10] = [
     "cluster/engine-fjall/",
     "cluster/fdb/",
+    "cluster/fdb-client/",
     "cluster/quic/",
     "cluster/raft/",
+    "cluster/raft-tests/",
     "cluster/runtime/",
     "cluster/tasks/",
     "cluster/wal/src/disk.rs",

@@ -8,8 +8,8 @@ use crate::functions::test_ranges;
 use crate::lex::Token;
 use crate::prose::prose;
 
-/// The crate that defines `Release`.
-const DEFINITION: &str = "cluster/entity/";
+/// The crate that defines `Release`, and that of its macros.
+const DEFINITION: &str = "cluster/entity";
 
 /// What raises the release, follows it, and refuses nodes, folders and backups of a release that does not fit.
 const MECHANISM: [&str; 9] = [
