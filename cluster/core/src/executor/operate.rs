@@ -152,16 +152,7 @@ impl Executor {
                 Ok(outcome(&self.locate(&kind, &key).map(|it| self.pending_page(&it, after))))
             }
             Positions::TAG => {
-                let Positions { streams } = read(&request.body)?;
-                if streams.len() > POSITIONS_MAX {
-                    return Err(Missing::Failure(Failure::Malformed));
-                }
-                let reader = self.reader(ledger, fetched);
-                let lasts = streams.iter().map(|of| match of.entity.kind {
-                    Shards::TAG => Ok(self.events.last()),
-                    _ => self.position(&reader, of),
-                });
-                let lasts = Lengths { lasts: lasts.collect::<Result<_, _>>()? };
+                let lasts = self.positions(&self.reader(ledger, fetched), &read(&request.body)?)?;
                 Ok(outcome::<_, entity::Never>(&Ok(lasts)))
             }
             ReadStream::TAG => {
@@ -201,6 +192,18 @@ impl Executor {
             }
             _ => Err(Missing::Failure(Failure::Malformed)),
         }
+    }
+
+    /// Offsets of the last items of several streams.
+    fn positions(&self, reader: &Reader<'_>, query: &Positions) -> Result<Lengths, Missing> {
+        if query.streams.len() > POSITIONS_MAX {
+            return Err(Missing::Failure(Failure::Malformed));
+        }
+        let lasts = query.streams.iter().map(|of| match of.entity.kind {
+            Shards::TAG => Ok(self.events.last()),
+            _ => self.position(reader, of),
+        });
+        Ok(Lengths { lasts: lasts.collect::<Result<_, _>>()? })
     }
 
     /// Offset of the last item of a stream.
