@@ -290,7 +290,7 @@ async fn fetch(
             rewritten.map_err(|why| problem(Failure::Malformed(why), is_safe, route, trace))?;
     }
     headers::apply(response.headers_mut(), &route.rule.response_headers);
-    *response.version_mut() = axum::http::Version::HTTP_11;
+    *response.version_mut() = http::Version::HTTP_11;
     Ok(response)
 }
 
