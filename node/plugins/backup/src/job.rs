@@ -83,7 +83,7 @@ pub(crate) struct BackupReport {
     lost_blobs: u64,
 }
 
-/// Who wants a backup.
+/// The trigger of a backup.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Occasion {
     /// An operator, who gets new snapshots: they have every chunk verified.

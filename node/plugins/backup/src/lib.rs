@@ -1,33 +1,4 @@
 //! Backups of a serving cluster to a folder or S3, and restores from them.
-//!
-//! In reading order:
-//!
-//! | module         | is                                                                   |
-//! |----------------|----------------------------------------------------------------------|
-//! | `part`         | routes, schedules and metrics                                        |
-//! | `settings`     | section `[backup]` of the configuration                              |
-//! | `local`        | the default target, in the data folder                               |
-//! | `job`          | one backup from lease to report                                      |
-//! | `capture`      | copies snapshots, log and blobs up to a cut                          |
-//! | `chunker`      | splits snapshots into chunks by their content                        |
-//! | `object`       | layout of a target; every object in it has a checksum                |
-//! | `manifest`     | the description of one backup                                        |
-//! | `archive`      | reads and writes a target                                            |
-//! | `encryption`   | keys and streams of age                                              |
-//! | `unencrypted`  | refuses all keys in a program without the feature `encryption`       |
-//! | `chain`        | checks by listings that a chain is there as it was written           |
-//! | `rows`         | what backups know of the keys of rows                                |
-//! | `retention`    | removes old chains                                                   |
-//! | `verification` | reads a whole target                                                 |
-//! | `offline`      | lists and verifies a target without a cluster                        |
-//! | `warnings`     | warnings for `roost status` and the console                          |
-//! | `extras`       | alerting, and other state that is in no shard                        |
-//! | `moment`       | the chunks that lead to a moment                                     |
-//! | `restore`      | founds a cluster from a target                                       |
-//! | `deletions`    | accounts and keys that were deleted after the restored moment        |
-//! | `thread`       | threads of low priority for all of this                              |
-//! | [`recover`]    | makes a backup of stopped data folders, after a lost quorum          |
-//! | `problems`     | error codes                                                          |
 
 mod archive;
 mod capture;

@@ -16,7 +16,7 @@ use crate::{archive, blocks, changes, content, description, login, webdav};
 #[derive(Debug)]
 pub struct Drives;
 
-/// What its requests share.
+/// State shared by all drive requests.
 pub(crate) struct Stores {
     pub(crate) archive_budget: Arc<Semaphore>,
     pub(crate) objects: ObjectClient,

@@ -12,7 +12,7 @@ const ENTRIES_MAX: usize = 10;
 /// Longest id of an entry, in bytes. Source: the quotas of SQS.
 const ID_BYTES_MAX: usize = 80;
 
-/// What became of the entries of a batch.
+/// Results of the entries of a batch.
 #[derive(Debug, Default)]
 pub(crate) struct Results {
     successful: Vec<Value>,

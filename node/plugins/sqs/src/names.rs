@@ -10,7 +10,7 @@ use crate::message::body_digest;
 /// How ARNs of queues begin.
 const ARN: &str = "arn:aws:sqs:";
 
-/// The place that a client believes to speak with.
+/// The SQS endpoint as the client addresses it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Site {
     /// Scheme, host and port.

@@ -26,10 +26,10 @@ const CHANGES_BYTES: (usize, usize) = (50_000, 50);
 /// Time between two renewals of the lease: a quarter of it.
 const RENEW_PERIOD: Duration = Duration::from_secs(LISTENER_TTL.as_secs() / 4);
 
-/// Who gets a message, its channel, and its content.
+/// Recipient, channel and payload of a message.
 pub(crate) type Message = (Audience, Binary, Vec<u8>);
 
-/// The way to a connection.
+/// Sender of pushes to a connection.
 pub(crate) type Inbox = mpsc::UnboundedSender<Push>;
 
 /// What a connection gets, in order.

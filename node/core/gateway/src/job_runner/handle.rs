@@ -40,7 +40,7 @@ impl JobHandle {
         self.partition.progress(self.lease, Progress { done, total });
     }
 
-    /// The way to the entities.
+    /// Client for commands and queries to entities.
     pub fn client(&self) -> &Client {
         &self.client
     }

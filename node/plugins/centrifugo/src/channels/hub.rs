@@ -55,7 +55,7 @@ pub(crate) enum Refused {
     NotNow,
 }
 
-/// What there is of a channel behind a position.
+/// History of a channel after a position.
 #[derive(Clone, Debug)]
 pub(crate) struct Past {
     /// Position of the last item that was ever published.

@@ -22,7 +22,7 @@ use serde_json::{Map, Value};
 use crate::channels::codes::{BAD_DATA, Code, NO_MAPS};
 use crate::channels::{History, Position};
 
-/// What a client says.
+/// A command from a client.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Command {
     /// It is still there.

@@ -23,7 +23,7 @@ pub(super) struct Commands<'a> {
     rest: &'a [u8],
 }
 
-/// What is said to a client at once.
+/// Replies that are sent to a client in one frame.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) enum Frame {
     /// JSON.

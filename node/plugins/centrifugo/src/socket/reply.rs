@@ -53,7 +53,7 @@ pub(super) enum Reply {
     Ended(Disconnect),
 }
 
-/// What a client learns that is connected.
+/// Result of a successful `connect`.
 #[derive(Debug)]
 pub(super) struct Connected {
     /// Names the connection.
@@ -68,7 +68,7 @@ pub(super) struct Connected {
     pub(super) subscriptions: BTreeMap<String, Subscribed>,
 }
 
-/// What a client learns that is subscribed.
+/// Result of a successful `subscribe`.
 #[derive(Debug, Default)]
 pub(super) struct Subscribed {
     /// Where it is, if the subscription has positions.

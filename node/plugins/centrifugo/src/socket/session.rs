@@ -82,7 +82,7 @@ pub(super) struct Answered {
     pub(super) joined: Option<Joined>,
 }
 
-/// What became of a subscription.
+/// Outcome of subscribing to a channel.
 pub(super) struct Joined {
     pub(super) channel: String,
     pub(super) number: u64,

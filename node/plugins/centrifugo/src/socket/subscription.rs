@@ -32,7 +32,7 @@ pub(super) struct Held {
     bytes: usize,
 }
 
-/// What a client learns that follows a channel from now on.
+/// Initial state of a new subscription, which is reported to the client.
 #[derive(Debug)]
 pub(super) struct Begun {
     pub(super) membership: Membership,
@@ -56,7 +56,7 @@ pub(super) struct Place {
     pub(super) publications: Vec<Publication>,
 }
 
-/// What is to be done with something that was pushed.
+/// Action that the session takes for a push.
 #[derive(Debug)]
 pub(super) enum Due {
     /// Nothing: the client has it, or is not to have it yet.

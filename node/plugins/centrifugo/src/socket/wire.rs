@@ -21,7 +21,7 @@ pub(super) enum Wire {
     Stream(Stream),
 }
 
-/// What became of a frame.
+/// Outcome of sending a frame.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Sent {
     /// It has left.

@@ -31,7 +31,7 @@ const ANSWER_BYTES_MAX: usize = 500;
 /// How long an authority may take to validate, and to issue.
 const POLLING: RetryPolicy = RetryPolicy::new().timeout(Duration::from_mins(2));
 
-/// What all orders share.
+/// State shared by all certificate orders.
 pub(crate) struct Orders {
     pub(crate) authority: Authority,
     /// The challenges that this node can meet, the most promising first.

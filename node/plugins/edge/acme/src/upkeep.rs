@@ -36,7 +36,7 @@ const RETRY: Duration = Duration::from_mins(30);
 /// The catalog decides by its own clock whether a renewal is due. A node asks for all that are this near.
 const SKEW_MAX: Duration = Duration::from_hours(1);
 
-/// What the tasks share.
+/// State shared by the background tasks.
 pub(crate) struct Upkeep {
     pub(crate) authority: Authority,
     pub(crate) inventory: Arc<Inventory>,

@@ -56,7 +56,7 @@ pub(crate) const PROBLEMS: [ProblemClass; 1] = [NOT_FOUND];
 pub(crate) const TOKEN_PROBLEMS: [ProblemClass; 4] =
     [NOT_FOUND, ORIGIN_FORBIDDEN, TOKEN_INVALID, UNAVAILABLE];
 
-/// What all log-ins share.
+/// State shared by all log-ins.
 pub(crate) struct Flow {
     pub(crate) providers: Vec<Provider>,
     pub(crate) issuers: Issuers,

@@ -35,7 +35,7 @@ use crate::http_cache::Body;
 use crate::tcp;
 use crate::traffic::Traffic;
 
-/// What all upstreams of a node share.
+/// State shared by all upstreams of a node.
 pub(crate) struct Node {
     pub(crate) client: Client,
     pub(crate) traffic: Traffic,

@@ -52,7 +52,7 @@ const STALE_AFTER: Duration = Duration::from_secs(45);
 /// intervals of an SDK's exporter.
 const WARM_UP_INTERVALS: u32 = 8;
 
-/// What the tasks and routes of this part share.
+/// State shared by the monitoring tasks and routes.
 pub(crate) struct Monitor {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) interval: Duration,

@@ -27,7 +27,7 @@ pub(crate) const CHANNELS: [Channel; 5] =
 /// How long a service may take to answer.
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// What the channels take from the world around them. Clones share state.
+/// External dependencies of the channels. Clones share state.
 #[derive(Clone)]
 pub struct Ports {
     /// The node whose tasks they are.

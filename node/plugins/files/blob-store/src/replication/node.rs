@@ -62,7 +62,7 @@ pub(crate) struct Inner {
     partitions: Vec<Mutex<()>>,
 }
 
-/// What a restart may forget.
+/// In-memory state, which may be lost in a restart.
 #[derive(Default)]
 pub(crate) struct State {
     /// How many bytes each upload has staged here, and when the last ones came.

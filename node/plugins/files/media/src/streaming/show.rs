@@ -58,7 +58,7 @@ struct Wanted {
 #[derive(Debug)]
 pub struct Streaming;
 
-/// What its requests share.
+/// State shared by all playback requests.
 struct Videos {
     storage: FileStorage,
     cache: Arc<EdgeCache>,

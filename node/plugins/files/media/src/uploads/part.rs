@@ -22,7 +22,7 @@ use crate::uploads::{description, show, upload};
 #[derive(Debug)]
 pub struct Uploads;
 
-/// What its requests share.
+/// State shared by all uploads and downloads.
 pub(crate) struct Files {
     pub(crate) objects: ObjectClient,
     pub(crate) cache: Arc<EdgeCache>,

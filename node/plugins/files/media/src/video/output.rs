@@ -29,7 +29,7 @@ pub(crate) struct Output<P> {
     ended: Option<Result<Outcome, ProcessError>>,
 }
 
-/// What comes of a process.
+/// The next event from a process.
 enum Next {
     Data(Bytes),
     Ended(Outcome),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// So many bytes, and how many of them are taken.
+/// A capacity in bytes, and how much of it is leased.
 #[derive(Debug)]
 pub(crate) struct Budget {
     bytes_max: u64,

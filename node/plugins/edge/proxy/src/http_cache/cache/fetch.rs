@@ -1,4 +1,4 @@
-//! A fetch: asks the origin for a response, and decides what becomes of it. It goes on when its client has gone.
+//! A fetch: requests a response from the origin, and decides whether it is stored. It goes on when its client has gone.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

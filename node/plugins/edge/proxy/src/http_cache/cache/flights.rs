@@ -17,7 +17,7 @@ const UNSHARED: Duration = Duration::from_mins(1);
 /// Most addresses of which that is remembered.
 const UNSHARED_MAX: usize = 10_000;
 
-/// Fetches on their way.
+/// Fetches in flight.
 #[derive(Debug, Default)]
 pub(crate) struct Flights {
     flying: Locked<BTreeMap<FlightKey, watch::Receiver<Option<Landing>>>>,
