@@ -14,7 +14,7 @@ use crate::world;
 /// Most bytes of a secret: what is longer is some other file.
 const SECRET_BYTES_MAX: usize = 4_096;
 
-/// How the operator's token begins.
+/// Prefix of the operator's token.
 const OPERATOR_PREFIX: &str = "roost_operator_";
 
 /// The secret that all nodes of a cluster share. `Debug` does not show it.

@@ -39,7 +39,7 @@ pub struct Action<'a> {
     pub name: &'static str,
     /// Its method.
     pub method: Method,
-    /// Where it is, with one parameter at most.
+    /// Path template, with at most one parameter.
     pub path: &'static str,
     /// Its description, in a sentence.
     pub summary: &'static str,

@@ -40,7 +40,7 @@ pub struct Arrival {
     pub(crate) is_bulk: bool,
 }
 
-/// How long a client has waited because it wanted to, as an extension of the response: that is not the node's delay.
+/// Response extension: time that the client asked to wait, which does not count as the node's latency.
 #[derive(Clone, Copy, Debug)]
 pub struct Waited(pub Duration);
 

@@ -14,7 +14,7 @@ use futures::stream::iter;
 use runtime::client::Client;
 use tasks::Shared;
 
-/// How long a command waits for others.
+/// Batching window.
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// Most entities for which commands wait. What comes for others is left out, and counted: about 20 MB.

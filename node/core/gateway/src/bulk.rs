@@ -41,14 +41,14 @@ pub(crate) struct Bulk {
     pub(crate) visitor: Visitor,
     pub(crate) head: Parts,
     pub(crate) parts: Vec<(String, String)>,
-    /// What the keys of its lines begin with, if it has an `Idempotency-Key`.
+    /// The request's `Idempotency-Key`, if any: the prefix of the keys of its lines.
     pub(crate) key: Option<SentKey>,
 }
 
 /// The lines of a body that is still coming.
 struct Lines {
     body: BodyDataStream,
-    /// What has come and is not a whole line yet.
+    /// Received bytes of an incomplete line.
     rest: BytesMut,
     bytes_max: usize,
     read_timeout: Duration,

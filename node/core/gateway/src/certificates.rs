@@ -14,10 +14,10 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
 use tasks::Shared;
 
-/// What clients may speak.
+/// ALPN protocols offered to clients.
 pub(crate) const HTTP: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
-/// What an authority speaks when it validates a host. Source: RFC 8737, 6.2.
+/// ALPN protocol with which a certificate authority validates a host. Source: RFC 8737, 6.2.
 const ACME: &[u8] = b"acme-tls/1";
 
 /// The purpose of a certificate.

@@ -19,7 +19,7 @@ const BYTES_MIN: u64 = 1024;
 /// zlib's quickest level that builds its codes from the data.
 const LEVEL: i32 = 2;
 
-/// How zlib is asked for the largest window and the framing of gzip.
+/// The value of zlib's `windowBits` for the largest window with gzip framing.
 const GZIP_WINDOW_BITS: i32 = 15 + 16;
 
 /// Bytes that the framing of gzip has more than that of zlib.

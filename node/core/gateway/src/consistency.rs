@@ -36,7 +36,7 @@ pub(crate) struct Chosen {
 }
 
 impl Chosen {
-    /// What the headers ask for. None is strong consistency.
+    /// Parses the consistency headers. `None` means strong consistency.
     pub(crate) fn of(gateway: &Gateway, headers: &HeaderMap) -> Result<Option<Self>, Problem> {
         let [level, token, bound] = [LEVEL, SESSION, AGE_MAX].map(|it| only(headers, &it));
         let consistency = match (level?.unwrap_or("strong"), token?, bound?) {

@@ -21,7 +21,7 @@ use crate::outline::Outline;
 use crate::peer::Peer;
 use crate::problem::{ORIGIN_FORBIDDEN, TOKEN_INVALID, UNAUTHENTICATED, respond};
 
-/// Where browsers have their cookie set.
+/// Path of the route that sets the session cookie.
 pub(crate) const PATH: &str = "/session";
 
 /// The name of the cookie.

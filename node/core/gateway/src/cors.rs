@@ -17,7 +17,7 @@ use entity::Problem;
 use crate::peer::Peer;
 use crate::problem::ORIGIN_FORBIDDEN;
 
-/// How a browser says whether a page and what it asks for have the same origin. Pages cannot set it.
+/// Header in which a browser says whether a request is same-origin. Pages cannot set it.
 const FETCH_SITE: &str = "sec-fetch-site";
 
 /// Methods of routes, beside those that need no preflight.

@@ -29,7 +29,7 @@ use crate::stream::{ClientStream, StreamState};
 /// Largest body of a refused request that is discarded to keep the connection.
 const DISCARDED_BYTES_MAX: u64 = 1 << 20;
 
-/// What the requests of one connection share.
+/// State shared by the requests of one connection.
 struct Requests {
     connection: Arc<Connection>,
     remote: Remote,

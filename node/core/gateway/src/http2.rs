@@ -29,7 +29,7 @@ use crate::http2_frames::{Received, reason, send};
 use crate::keep_alive::KeepAlive;
 use crate::peer::Remote;
 
-/// What a client of HTTP/2 sends first, with or without TLS. Source: RFC 9113, 3.4.
+/// Client connection preface of HTTP/2, with or without TLS. Source: RFC 9113, 3.4.
 pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /// Most requests of one connection at once: the fewest that RFC 9113 recommends. Clients queue further ones.
@@ -41,7 +41,7 @@ const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 /// Most unread bytes of all bodies of a connection: a body that is not read leaves room for others.
 const CONNECTION_WINDOW_BYTES: u32 = 2 * STREAM_WINDOW_BYTES;
 
-/// What the streams of one connection share.
+/// State shared by the streams of one connection.
 struct Streams {
     connection: Arc<Connection>,
     remote: Remote,

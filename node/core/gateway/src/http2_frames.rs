@@ -25,7 +25,7 @@ const OF_CONNECTION: [&str; 6] =
 /// The body of a request.
 pub(crate) struct Received {
     pub(crate) stream: RecvStream,
-    /// What is left of its `Content-Length`, which h2 enforces.
+    /// Remaining bytes of its `Content-Length`, which h2 enforces.
     pub(crate) left_bytes: Option<u64>,
 }
 

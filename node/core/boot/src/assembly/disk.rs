@@ -24,7 +24,7 @@ const POLLS_PER_MEASUREMENT: u32 = 20;
 /// Interval of the empty writes to the log.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What a restart needs of the data folder.
+/// Entries of the data folder that a restart needs.
 const ESSENTIAL: [&str; 3] = [super::stamp::FILE, "log", "rows"];
 
 /// Polls the data folder as long as the node runs, and marks the disk as full below its reserve.

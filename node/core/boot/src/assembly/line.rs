@@ -122,7 +122,7 @@ mod tests {
     /// Age of a node whose first certificate has expired.
     const OLD_AGE: Duration = TTL.saturating_mul(2);
 
-    /// Where each node is: the first one has the number 1.
+    /// Addresses of the nodes, starting with node 1.
     type Places = [SocketAddr; 2];
 
     struct Node {

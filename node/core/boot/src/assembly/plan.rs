@@ -33,9 +33,9 @@ pub struct Plan {
     pub cluster: String,
     /// Its data folder. Rows are in its folder `rows`.
     pub folder: PathBuf,
-    /// Where its log is: usually the folder `log` of the data folder.
+    /// Location of the log: usually the folder `log` of the data folder.
     pub log: LogFolder,
-    /// How rows are kept.
+    /// Options of the storage engine.
     pub engine: engine_fjall::Options,
     /// `FoundationDB`, if it is the ledger.
     pub fdb: Option<Fdb>,

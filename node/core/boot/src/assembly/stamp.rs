@@ -36,7 +36,7 @@ pub struct Stamp {
     pub disk: String,
     /// The number of the node, once it has one.
     pub number: Option<u32>,
-    /// How the cluster is founded. None on a node that has joined one.
+    /// Founding parameters. None on a node that has joined one.
     pub founding: Option<Founding>,
     /// Starts of the node on this folder.
     #[serde(default, skip_serializing_if = "is_unused")]
@@ -57,9 +57,9 @@ pub struct Stamp {
 /// Parameters for founding a cluster, equal on all founders.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Founding {
-    /// How many shards hold the entities.
+    /// Number of shards that hold entities.
     pub shards: u32,
-    /// How many copies of each there are to be.
+    /// Replication factor of each shard.
     pub copies: u8,
     /// The founders, in the order of their numbers.
     pub founders: Vec<Founder>,
@@ -71,7 +71,7 @@ pub struct Founding {
 /// A restore from a backup.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Restoring {
-    /// Where the first founder finds the backup.
+    /// Backup target that the first founder reads.
     pub target: String,
     /// The latest moment that was asked for.
     pub until: Option<Time>,

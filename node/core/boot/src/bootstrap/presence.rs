@@ -51,9 +51,9 @@ pub struct Presence {
     pub weight: u32,
     /// Its configured peers, in order.
     pub peers: Vec<String>,
-    /// How many shards it would found a cluster with.
+    /// Number of shards with which it would found a cluster.
     pub shards: u32,
-    /// How many replicas each shard would have.
+    /// Replication factor with which it would found a cluster.
     pub copies: u8,
     /// The newest release whose layouts its program can read.
     pub release: u16,

@@ -15,7 +15,7 @@ use super::note::{RunningHandler, ThreadNote};
 
 const SIGNALS: [c_int; 4] = [SIGSEGV, SIGBUS, SIGABRT, SIGILL];
 
-/// What the signals did before.
+/// The signal actions that were installed before ours.
 static PREVIOUS: OnceLock<[libc::sigaction; SIGNALS.len()]> = OnceLock::new();
 
 /// Sets the handler for this process. A repeat changes nothing.

@@ -86,7 +86,7 @@ fn merge_constants(schema: &mut Map<String, Value>) {
     }
 }
 
-/// What tells a variant from the others: the value of its constant field, or else its first field.
+/// Discriminator of a variant: the value of its constant field, or else its first field.
 fn tag(variant: &Value) -> Option<&str> {
     let constant = fields(&variant["properties"]).find_map(|it| it.1["const"].as_str());
     constant.or(variant["required"][0].as_str()).or(variant["enum"].is_array().then_some("name"))
