@@ -10,7 +10,7 @@ use crate::{Config, Network};
 
 /// One setting.
 #[derive(Clone, Copy, Debug)]
-pub struct Field {
+pub struct SettingField {
     /// Its name in the file. In the environment it is in capitals behind [`PREFIX`].
     pub name: &'static str,
     set: fn(&mut Config, &str) -> Result<(), String>,
@@ -33,27 +33,36 @@ const TIMEOUT_SECONDS: RangeInclusive<u64> = 1..=300;
 const IDLE_SECONDS: RangeInclusive<u64> = 1..=7_200;
 
 /// Every setting but those of the services, in the order of [`Config`].
-pub const FIELDS: [Field; 35] = [
-    Field { name: "listen", set: |config, text| set(&mut config.listen, text, LISTEN) },
-    Field { name: "log", set: |config, text| set(&mut config.log, text, "text") },
-    Field {
+pub const FIELDS: [SettingField; 35] = [
+    SettingField { name: "listen", set: |config, text| set(&mut config.listen, text, LISTEN) },
+    SettingField { name: "log", set: |config, text| set(&mut config.log, text, "text") },
+    SettingField {
         name: "log_format",
         set: |config, text| set(&mut config.log_format, text, "text or json"),
     },
-    Field { name: "cluster", set: |config, text| name(&mut config.cluster, text) },
-    Field { name: "name", set: |config, text| name_or_none(&mut config.name, text) },
-    Field { name: "zone", set: |config, text| zone(&mut config.zone, text) },
-    Field { name: "weight", set: |config, text| number(&mut config.weight, text, 0..=WEIGHT_MAX) },
-    Field { name: "peers", set: |config, text| places(&mut config.peers, text) },
-    Field { name: "bind", set: |config, text| set(&mut config.bind, text, BIND) },
-    Field { name: "advertise", set: |config, text| place_or_none(&mut config.advertise, text) },
-    Field { name: "data", set: |config, text| set(&mut config.data, text, "a folder") },
-    Field { name: "secret_file", set: |config, text| set(&mut config.secret_file, text, "a file") },
-    Field {
+    SettingField { name: "cluster", set: |config, text| name(&mut config.cluster, text) },
+    SettingField { name: "name", set: |config, text| name_or_none(&mut config.name, text) },
+    SettingField { name: "zone", set: |config, text| zone(&mut config.zone, text) },
+    SettingField {
+        name: "weight",
+        set: |config, text| number(&mut config.weight, text, 0..=WEIGHT_MAX),
+    },
+    SettingField { name: "peers", set: |config, text| places(&mut config.peers, text) },
+    SettingField { name: "bind", set: |config, text| set(&mut config.bind, text, BIND) },
+    SettingField {
+        name: "advertise",
+        set: |config, text| place_or_none(&mut config.advertise, text),
+    },
+    SettingField { name: "data", set: |config, text| set(&mut config.data, text, "a folder") },
+    SettingField {
+        name: "secret_file",
+        set: |config, text| set(&mut config.secret_file, text, "a file"),
+    },
+    SettingField {
         name: "second_secret_file",
         set: |config, text| set(&mut config.second_secret_file, text, "a file"),
     },
-    Field {
+    SettingField {
         name: "sealing_secret_files",
         set: |config, text| {
             let files = text.split(',').map(str::trim).filter(|it| !it.is_empty());
@@ -61,70 +70,79 @@ pub const FIELDS: [Field; 35] = [
             Ok(())
         },
     },
-    Field { name: "shards", set: |config, text| number(&mut config.shards, text, 1..=SHARDS_MAX) },
-    Field { name: "copies", set: |config, text| copies(&mut config.copies, text) },
-    Field { name: "ledger", set: |config, text| ledger(&mut config.foundationdb, text) },
-    Field { name: "ledger_prefix", set: |config, text| prefix(&mut config.ledger_prefix, text) },
-    Field { name: "threads", set: |config, text| number(&mut config.threads, text, 0..=1_024) },
-    Field {
+    SettingField {
+        name: "shards",
+        set: |config, text| number(&mut config.shards, text, 1..=SHARDS_MAX),
+    },
+    SettingField { name: "copies", set: |config, text| copies(&mut config.copies, text) },
+    SettingField { name: "ledger", set: |config, text| ledger(&mut config.foundationdb, text) },
+    SettingField {
+        name: "ledger_prefix",
+        set: |config, text| prefix(&mut config.ledger_prefix, text),
+    },
+    SettingField {
+        name: "threads",
+        set: |config, text| number(&mut config.threads, text, 0..=1_024),
+    },
+    SettingField {
         name: "memory_mib",
         // The minimum depends on other settings, so `check_memory` enforces it.
         set: |config, text| auto(&mut config.memory_mib, text, 0..=16_777_216),
     },
-    Field {
+    SettingField {
         name: "rows_memory_mib",
         set: |config, text| auto(&mut config.rows_memory_mib, text, ROWS_MIB_MIN..=1_048_576),
     },
-    Field {
+    SettingField {
         name: "disk_free_min_mib",
         set: |config, text| number(&mut config.disk_free_min_mib, text, 1..=1_048_576),
     },
-    Field {
+    SettingField {
         name: "body_bytes_max",
         set: |config, text| number(&mut config.body_bytes_max, text, BODY_BYTES),
     },
-    Field {
+    SettingField {
         name: "request_timeout_seconds",
         set: |config, text| seconds(&mut config.request_timeout, text, TIMEOUT_SECONDS),
     },
-    Field {
+    SettingField {
         name: "header_timeout_seconds",
         set: |config, text| seconds(&mut config.header_timeout, text, TIMEOUT_SECONDS),
     },
-    Field {
+    SettingField {
         name: "idle_timeout_seconds",
         set: |config, text| seconds(&mut config.idle_timeout, text, IDLE_SECONDS),
     },
-    Field {
+    SettingField {
         name: "tls_cert_file",
         set: |config, text| set(&mut config.tls_cert_file, text, "a file"),
     },
-    Field {
+    SettingField {
         name: "tls_key_file",
         set: |config, text| set(&mut config.tls_key_file, text, "a file"),
     },
-    Field { name: "origins", set: |config, text| origins(&mut config.origins, text) },
-    Field {
+    SettingField { name: "origins", set: |config, text| origins(&mut config.origins, text) },
+    SettingField {
         name: "trusted_proxies",
         set: |config, text| networks(&mut config.trusted_proxies, text),
     },
-    Field {
+    SettingField {
         name: "connections_max",
         set: |config, text| auto(&mut config.connections_max, text, 1..=1_000_000),
     },
-    Field {
+    SettingField {
         name: "argon2_memory_kib",
         set: |config, text| number(&mut config.argon2_memory_kib, text, 8..=1_048_576),
     },
-    Field {
+    SettingField {
         name: "argon2_iterations",
         set: |config, text| number(&mut config.argon2_iterations, text, 1..=100),
     },
-    Field {
+    SettingField {
         name: "cache_memory_mib",
         set: |config, text| auto(&mut config.cache_memory_mib, text, 0..=1_048_576),
     },
-    Field {
+    SettingField {
         name: "cache_disk_mib",
         set: |config, text| number(&mut config.cache_disk_mib, text, 0..=1_048_576),
     },
@@ -152,7 +170,7 @@ const NETWORKS_MAX: usize = 64;
 /// Most nodes to meet.
 const PEERS_MAX: usize = 64;
 
-impl Field {
+impl SettingField {
     /// The environment variable that sets it.
     pub fn variable(&self) -> String {
         format!("{PREFIX}{}", self.name.to_uppercase())

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use crate::error::Source;
-use crate::fields::{FIELDS, Field, PREFIX};
+use crate::fields::{FIELDS, PREFIX, SettingField};
 use crate::nearest::nearest;
-use crate::section::{Form, plain};
+use crate::section::{SectionLayout, plain};
 use crate::{Config, ConfigError, Section};
 
 /// The table of the file that holds the numbers of the services.
@@ -36,7 +36,7 @@ const FOREIGN: [&str; 14] = [
 ];
 
 /// The sections that there are. `None`: they are not known, and every table or list counts as one.
-type Known<'a> = Option<&'a [Section]>;
+type KnownSections<'a> = Option<&'a [Section]>;
 
 /// Reads the file, if there is to be one, and then the environment of this process.
 ///
@@ -66,7 +66,7 @@ fn variables() -> impl Iterator<Item = [String; 2]> {
 fn read(
     file: Option<&Path>,
     variables: impl Iterator<Item = [String; 2]>,
-    known: Known<'_>,
+    known: KnownSections<'_>,
 ) -> Result<Config, ConfigError> {
     let mut config = Config::default();
     if let Some(path) = file {
@@ -96,7 +96,7 @@ fn apply_file(
     config: &mut Config,
     path: &Path,
     text: &str,
-    known: Known<'_>,
+    known: KnownSections<'_>,
 ) -> Result<(), ConfigError> {
     let syntax = |error: toml::de::Error| ConfigError::Syntax {
         path: path.to_owned(),
@@ -140,11 +140,11 @@ fn apply_settings_table(
 }
 
 /// The form of the section that has this name and value; none if it is no section.
-fn form(name: &str, value: &toml::Value, known: Known<'_>) -> Option<Form> {
+fn form(name: &str, value: &toml::Value, known: KnownSections<'_>) -> Option<SectionLayout> {
     match known {
         Some(known) => known.iter().find(|it| it.name == name).map(|it| it.form),
-        None if value.is_table() => Some(Form::Table),
-        None => value.is_array().then_some(Form::List),
+        None if value.is_table() => Some(SectionLayout::Table),
+        None => value.is_array().then_some(SectionLayout::List),
     }
 }
 
@@ -152,17 +152,17 @@ fn form(name: &str, value: &toml::Value, known: Known<'_>) -> Option<Form> {
 fn apply_section(
     config: &mut Config,
     name: &str,
-    form: Form,
+    form: SectionLayout,
     value: &toml::Value,
 ) -> Result<(), String> {
     match form {
-        Form::Table => {
+        SectionLayout::Table => {
             let expected =
                 || format!("a table: [{name}] in a file, {{name = \"value\"}} in the environment");
             let table = value.as_table().ok_or_else(expected)?;
             config.tables.entry(name.to_owned()).or_default().extend(table.clone());
         }
-        Form::List => {
+        SectionLayout::List => {
             let expected = || {
                 format!("tables: [[{name}]] in a file, [{{name = \"value\"}}] in the environment")
             };
@@ -188,7 +188,7 @@ fn inline(text: &str) -> toml::Value {
 fn apply_environment(
     config: &mut Config,
     variables: impl Iterator<Item = [String; 2]>,
-    known: Known<'_>,
+    known: KnownSections<'_>,
 ) -> Result<(), ConfigError> {
     for [name, text] in variables {
         let is_of_tests = name.starts_with(TEST_PREFIX) || FOREIGN.contains(&name.as_str());
@@ -207,7 +207,7 @@ fn apply_environment(
         let Some(form) = form(&section, &value, known) else {
             let sections = known.into_iter().flatten().map(|it| it.variable());
             let mut names: Vec<String> =
-                FIELDS.iter().map(Field::variable).chain(sections).collect();
+                FIELDS.iter().map(SettingField::variable).chain(sections).collect();
             names.push(SETTINGS_VARIABLE.to_owned());
             let nearest = nearest(&name, names.iter().map(String::as_str));
             return Err(unknown(&Source::Environment, &name, nearest));
@@ -234,7 +234,7 @@ fn apply_settings_variable(config: &mut Config, text: &str) -> Result<(), Config
 
 fn apply(
     config: &mut Config,
-    field: &Field,
+    field: &SettingField,
     name: &str,
     text: &str,
     source: &Source,
@@ -269,7 +269,7 @@ mod tests {
 
     const EXAMPLE: &str = include_str!("../roost.toml");
 
-    const KNOWN: Known<'_> = Some(&[
+    const KNOWN: KnownSections<'_> = Some(&[
         Section::list("limits"),
         Section::table("notifications"),
         Section::list("upstreams"),
@@ -295,7 +295,7 @@ mod tests {
         // The defaults of services and of sections are not known to this crate.
         let (settings, tables, lists) = Default::default();
         assert_eq!(Config { settings, tables, lists, ..config }, Config::default());
-        for Field { name, .. } in FIELDS {
+        for SettingField { name, .. } in FIELDS {
             assert!(EXAMPLE.lines().any(|it| it.starts_with(&format!("{name} = "))), "{name}");
         }
     }

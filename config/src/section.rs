@@ -16,12 +16,12 @@ use crate::fields::PREFIX;
 pub struct Section {
     /// Its name in the file.
     pub name: &'static str,
-    pub(crate) form: Form,
+    pub(crate) form: SectionLayout,
 }
 
 /// How a section is written.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Form {
+pub(crate) enum SectionLayout {
     /// `[name]`. A later source replaces the settings that it names.
     Table,
     /// `[[name]]`. A later source adds its tables.
@@ -39,12 +39,12 @@ pub struct SettingError {
 impl Section {
     /// The section `[name]`.
     pub const fn table(name: &'static str) -> Self {
-        Self { name, form: Form::Table }
+        Self { name, form: SectionLayout::Table }
     }
 
     /// The tables `[[name]]`.
     pub const fn list(name: &'static str) -> Self {
-        Self { name, form: Form::List }
+        Self { name, form: SectionLayout::List }
     }
 
     /// Reads the table. Numbers and booleans may have quotes, and texts may lack them; an empty text is `None`.
@@ -58,7 +58,7 @@ impl Section {
         let mut current = None;
         let settings = std::iter::from_fn(|| {
             current = settings.next();
-            current.map(|(name, value)| (&**name, Setting { name, value }))
+            current.map(|(name, value)| (&**name, SectionSetting { name, value }))
         });
         let read = T::deserialize(MapDeserializer::new(settings));
         read.map_err(|error: Error| match current {
@@ -117,12 +117,12 @@ pub(crate) fn plain(value: &Value) -> String {
 }
 
 /// One setting of a section, which takes the type that is asked for. Released versions had texts only: `"90"`.
-struct Setting<'a> {
+struct SectionSetting<'a> {
     name: &'a str,
     value: &'a Value,
 }
 
-impl Setting<'_> {
+impl SectionSetting<'_> {
     fn parse<T: FromStr>(&self, expected: &str) -> Result<T, Error> {
         let (name, text) = (self.name, plain(self.value));
         let wrong = || Error::custom(format_args!("{name} is {text:?}; expected {expected}"));
@@ -134,7 +134,7 @@ impl Setting<'_> {
     }
 }
 
-impl IntoDeserializer<'_> for Setting<'_> {
+impl IntoDeserializer<'_> for SectionSetting<'_> {
     type Deserializer = Self;
 
     fn into_deserializer(self) -> Self {
@@ -142,7 +142,7 @@ impl IntoDeserializer<'_> for Setting<'_> {
     }
 }
 
-impl<'de> Deserializer<'de> for Setting<'_> {
+impl<'de> Deserializer<'de> for SectionSetting<'_> {
     type Error = Error;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {

@@ -68,7 +68,7 @@ pub fn deleted_by(event: &str, json: &str) -> Option<TextSource> {
 /// A part of an event's JSON.
 #[derive(Deserialize)]
 #[serde(untagged, crate = "entity::export::serde")]
-enum Part {
+enum EventJsonPart {
     Null(()),
     Id(Id),
     Number(u64),
@@ -77,28 +77,31 @@ enum Part {
     Other(IgnoredAny),
 }
 
-type Fields = BTreeMap<String, Part>;
+type Fields = BTreeMap<String, EventJsonPart>;
 
 fn id_in(fields: &Fields, name: &str) -> Option<Id> {
-    if let Some(Part::Id(id)) = fields.get(name) { Some(*id) } else { None }
+    if let Some(EventJsonPart::Id(id)) = fields.get(name) { Some(*id) } else { None }
 }
 
-fn outermost_user(part: &Part) -> Option<UserId> {
-    let Part::Fields(fields) = part else { return None };
+fn outermost_user(part: &EventJsonPart) -> Option<UserId> {
+    let EventJsonPart::Fields(fields) = part else { return None };
     let own = USER_FIELDS.iter().find_map(|it| id_in(fields, it)).map(UserId);
     own.or_else(|| fields.values().find_map(outermost_user))
 }
 
-fn outermost_sources(part: &Part) -> Option<Vec<TextSource>> {
-    let Part::Fields(fields) = part else { return None };
+fn outermost_sources(part: &EventJsonPart) -> Option<Vec<TextSource>> {
+    let EventJsonPart::Fields(fields) = part else { return None };
     let named = named_sources(fields);
     if named.is_empty() {
         return fields.values().find_map(outermost_sources);
     }
-    let is_text = |it: &Part| match it {
-        Part::Null(()) => false,
-        Part::Text(text) => !text.is_empty(),
-        Part::Id(_) | Part::Number(_) | Part::Fields(_) | Part::Other(_) => true,
+    let is_text = |it: &EventJsonPart| match it {
+        EventJsonPart::Null(()) => false,
+        EventJsonPart::Text(text) => !text.is_empty(),
+        EventJsonPart::Id(_)
+        | EventJsonPart::Number(_)
+        | EventJsonPart::Fields(_)
+        | EventJsonPart::Other(_) => true,
     };
     let has_text = TEXT_FIELDS.iter().filter_map(|it| fields.get(*it)).any(is_text);
     Some(if has_text { named } else { Vec::new() })
@@ -111,7 +114,7 @@ fn named_sources(fields: &Fields) -> Vec<TextSource> {
     }
     let Some(conversation) = id_in(fields, "conversation") else { return Vec::new() };
     let whole = TextSource::Conversation(conversation);
-    if let Some(&Part::Number(seq)) = fields.get("seq") {
+    if let Some(&EventJsonPart::Number(seq)) = fields.get("seq") {
         return vec![TextSource::Message(conversation, seq), whole];
     }
     vec![whole]

@@ -34,17 +34,17 @@ pub fn earliest_cut(times: impl IntoIterator<Item = Time>) -> Time {
     if probe::mutant!(CutBeforeSnapshots) { times.min() } else { times.max() }.unwrap_or_default()
 }
 
-/// A consistent cut at one time. It makes two passes over the records of all shards: [`Cut::note`], then
-/// [`Cut::writes`]. The rows of a snapshot count as records without a time.
+/// A consistent cut at one time. It makes two passes over the records of all shards: [`ConsistentCut::note`], then
+/// [`ConsistentCut::writes`]. The rows of a snapshot count as records without a time.
 #[derive(Debug)]
-pub struct Cut {
+pub struct ConsistentCut {
     at: Time,
     /// By sender and receiver.
-    links: BTreeMap<(ShardId, ShardId), Link>,
+    links: BTreeMap<(ShardId, ShardId), CutLink>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Link {
+struct CutLink {
     /// Number of the first envelope that is still available.
     first: Option<u64>,
     sent: u64,
@@ -58,7 +58,7 @@ pub struct BrokenLink {
     pub to: ShardId,
 }
 
-impl Cut {
+impl ConsistentCut {
     /// A cut that includes the records up to `at`.
     pub fn new(at: Time) -> Self {
         Self { at, links: BTreeMap::new() }
@@ -95,7 +95,7 @@ impl Cut {
     /// Checks that every sent envelope is either handled or still available, and that no unsent one is handled. Fails
     /// with the first link that violates this.
     pub fn check(&self) -> Result<(), BrokenLink> {
-        let is_whole = |Link { first, sent, handled: LinkIn { handled, messages } }: Link| {
+        let is_whole = |CutLink { first, sent, handled: LinkIn { handled, messages } }: CutLink| {
             let is_next_there = handled < sent && first.is_some_and(|it| it <= handled + 1);
             is_next_there || (handled, messages) == (sent, 0)
         };
@@ -178,7 +178,7 @@ mod tests {
     }
 
     fn cut(at: u64, history: &[(ShardId, Record)]) -> Result<Vec<Write>, BrokenLink> {
-        let mut cut = Cut::new(Time(at));
+        let mut cut = ConsistentCut::new(Time(at));
         for (shard, record) in history {
             cut.note(*shard, record);
         }

@@ -5,16 +5,16 @@
 
 use bytes::Bytes;
 use entity::Time;
-use entity::transaction::{Order, Range, Read, Want};
+use entity::transaction::{Order, Range, Read, RowRequest};
 
-use crate::ledger::{Completion, Fetched, Ledger};
+use crate::ledger::{Completion, FetchResult, Ledger};
 use crate::record::{Fence, Record, Write};
 
 /// Most times that a case advances time while it waits for one completion.
 const SETTLINGS_MAX: usize = 2_000;
 
 /// Test fixture: one shard that a case can access from two nodes.
-pub trait Bench {
+pub trait LedgerFixture {
     /// The shard as node 0 or 1 sees it.
     fn node(&mut self, node: u32) -> Box<dyn Ledger + '_>;
 
@@ -44,7 +44,7 @@ impl<L: Ledger + ?Sized> Ledger for &mut L {
         L::scan(self, range)
     }
 
-    fn fetch(&mut self, ticket: u64, want: Want) {
+    fn fetch(&mut self, ticket: u64, want: RowRequest) {
         L::fetch(self, ticket, want);
     }
 
@@ -54,7 +54,7 @@ impl<L: Ledger + ?Sized> Ledger for &mut L {
 }
 
 /// A named conformance case.
-pub type Case = (&'static str, fn(&mut dyn Bench));
+pub type Case = (&'static str, fn(&mut dyn LedgerFixture));
 
 pub const CASES: &[Case] = &[
     ("a claim begins a higher activation", claims_rise),
@@ -72,20 +72,20 @@ pub const CASES: &[Case] = &[
 ];
 
 /// Runs every case, each on a new shard.
-pub fn run<B: Bench>(mut new: impl FnMut() -> B) {
+pub fn run<B: LedgerFixture>(mut new: impl FnMut() -> B) {
     for (_, case) in CASES {
         case(&mut new());
     }
 }
 
-fn claims_rise(bench: &mut dyn Bench) {
+fn claims_rise(bench: &mut dyn LedgerFixture) {
     let first = claim(bench, 0);
     let second = claim(bench, 1);
     let third = claim(bench, 0);
     assert!(first.0 > 0 && first < second && second < third);
 }
 
-fn records_commit(bench: &mut dyn Bench) {
+fn records_commit(bench: &mut dyn LedgerFixture) {
     let (activation, _) = claim(bench, 0);
     for sequence in 1..=3 {
         let written = [put(&format!("key{sequence}"), "value")];
@@ -98,7 +98,7 @@ fn records_commit(bench: &mut dyn Bench) {
     assert_eq!(get(bench, 0, "key4"), None);
 }
 
-fn gaps_are_lost(bench: &mut dyn Bench) {
+fn gaps_are_lost(bench: &mut dyn LedgerFixture) {
     let (activation, _) = claim(bench, 0);
     assert_eq!(commit(bench, 0, activation, 2, [put("a", "1")]), lost(activation, 2));
     assert_eq!(commit(bench, 0, activation, 1, [put("b", "1")]), committed(activation, 1));
@@ -106,7 +106,7 @@ fn gaps_are_lost(bench: &mut dyn Bench) {
     assert_eq!(keys(bench, 0), ["b"]);
 }
 
-fn old_activations_lose(bench: &mut dyn Bench) {
+fn old_activations_lose(bench: &mut dyn LedgerFixture) {
     let (old, _) = claim(bench, 0);
     assert_eq!(commit(bench, 0, old, 1, [put("a", "1")]), committed(old, 1));
     let (new, _) = claim(bench, 1);
@@ -116,21 +116,21 @@ fn old_activations_lose(bench: &mut dyn Bench) {
     assert_eq!(keys(bench, 1), ["a", "c"]);
 }
 
-fn last_write_holds(bench: &mut dyn Bench) {
+fn last_write_holds(bench: &mut dyn LedgerFixture) {
     let (activation, _) = claim(bench, 0);
     let written = [put("a", "1"), remove("a"), put("a", "2")];
     assert_eq!(commit(bench, 0, activation, 1, written), committed(activation, 1));
     assert_eq!(get(bench, 0, "a"), Some(Bytes::from_static(b"2")));
 }
 
-fn removed_rows_are_gone(bench: &mut dyn Bench) {
+fn removed_rows_are_gone(bench: &mut dyn LedgerFixture) {
     let (activation, _) = claim(bench, 0);
     commit(bench, 0, activation, 1, [put("a", "1"), put("b", "1")]);
     commit(bench, 0, activation, 2, [remove("a"), remove("never there")]);
     assert_eq!(keys(bench, 0), ["b"]);
 }
 
-fn scans(bench: &mut dyn Bench) {
+fn scans(bench: &mut dyn LedgerFixture) {
     let (activation, _) = claim(bench, 0);
     commit(bench, 0, activation, 1, ["a", "b", "c", "d", "e"].map(|key| put(key, key)));
     let cases: [(&str, &str, Order, usize, &[&str]); 6] = [
@@ -148,18 +148,18 @@ fn scans(bench: &mut dyn Bench) {
     }
 }
 
-fn fetching(bench: &mut dyn Bench) {
+fn fetching(bench: &mut dyn LedgerFixture) {
     let (activation, _) = claim(bench, 0);
     commit(bench, 0, activation, 1, [put("a", "1"), put("b", "2")]);
-    let one = fetch(bench, 0, Want::Row(b"a".to_vec()));
-    assert_eq!(one, Fetched::Row(Some(Bytes::from_static(b"1"))));
-    assert_eq!(fetch(bench, 0, Want::Row(b"x".to_vec())), Fetched::Row(None));
+    let one = fetch(bench, 0, RowRequest::Row(b"a".to_vec()));
+    assert_eq!(one, FetchResult::Row(Some(Bytes::from_static(b"1"))));
+    assert_eq!(fetch(bench, 0, RowRequest::Row(b"x".to_vec())), FetchResult::Row(None));
     let range = Range { from: b"a".to_vec(), to: b"z".to_vec(), order: Order::Down, limit: 1 };
     let b = (Bytes::from_static(b"b"), Bytes::from_static(b"2"));
-    assert_eq!(fetch(bench, 0, Want::Rows(range)), Fetched::Rows(vec![b]));
+    assert_eq!(fetch(bench, 0, RowRequest::Rows(range)), FetchResult::Rows(vec![b]));
 }
 
-fn barriers(bench: &mut dyn Bench) {
+fn barriers(bench: &mut dyn LedgerFixture) {
     claim(bench, 0);
     assert!(barrier(bench, 0));
     claim(bench, 1);
@@ -167,7 +167,7 @@ fn barriers(bench: &mut dyn Bench) {
     assert!(barrier(bench, 1));
 }
 
-fn takeover(bench: &mut dyn Bench) {
+fn takeover(bench: &mut dyn LedgerFixture) {
     let (activation, _) = claim(bench, 0);
     commit(bench, 0, activation, 1, [put("a", "1")]);
     commit(bench, 0, activation, 2, [put("b", "1")]);
@@ -176,7 +176,7 @@ fn takeover(bench: &mut dyn Bench) {
     assert_eq!(keys(bench, 1), ["a", "b"]);
 }
 
-fn long_rows(bench: &mut dyn Bench) {
+fn long_rows(bench: &mut dyn LedgerFixture) {
     let (activation, _) = claim(bench, 0);
     let row = |bytes: u32| (0..bytes / 9).map(|it| format!("{it:09}")).collect::<Vec<_>>().concat();
     let (long, shorter) = (row(900_000), row(200_000));
@@ -190,7 +190,7 @@ fn long_rows(bench: &mut dyn Bench) {
     assert_eq!(keys(bench, 1).len(), 302);
 }
 
-fn lost_records_leave_nothing(bench: &mut dyn Bench) {
+fn lost_records_leave_nothing(bench: &mut dyn LedgerFixture) {
     let (activation, _) = claim(bench, 0);
     commit(bench, 0, activation, 1, [put("a", "1")]);
     claim(bench, 1);
@@ -200,7 +200,7 @@ fn lost_records_leave_nothing(bench: &mut dyn Bench) {
     assert_eq!(get(bench, 0, "a"), Some(Bytes::from_static(b"1")));
 }
 
-fn claim(bench: &mut dyn Bench, node: u32) -> (u64, Time) {
+fn claim(bench: &mut dyn LedgerFixture, node: u32) -> (u64, Time) {
     bench.node(node).claim();
     let ended = ended(bench, node);
     let Completion::Claimed { activation, time } = ended else {
@@ -210,7 +210,7 @@ fn claim(bench: &mut dyn Bench, node: u32) -> (u64, Time) {
 }
 
 fn commit(
-    bench: &mut dyn Bench,
+    bench: &mut dyn LedgerFixture,
     node: u32,
     activation: u64,
     sequence: u64,
@@ -223,7 +223,7 @@ fn commit(
     ended(bench, node)
 }
 
-fn barrier(bench: &mut dyn Bench, node: u32) -> bool {
+fn barrier(bench: &mut dyn LedgerFixture, node: u32) -> bool {
     bench.node(node).barrier(7);
     let ended = ended(bench, node);
     let Completion::Barrier { ticket: 7, holds } = ended else {
@@ -232,12 +232,12 @@ fn barrier(bench: &mut dyn Bench, node: u32) -> bool {
     holds
 }
 
-fn fetch(bench: &mut dyn Bench, node: u32, want: Want) -> Fetched {
+fn fetch(bench: &mut dyn LedgerFixture, node: u32, want: RowRequest) -> FetchResult {
     bench.node(node).fetch(9, want);
     fetched(bench, node)
 }
 
-fn fetched(bench: &mut dyn Bench, node: u32) -> Fetched {
+fn fetched(bench: &mut dyn LedgerFixture, node: u32) -> FetchResult {
     let ended = ended(bench, node);
     let Completion::Fetched { ticket: 9, rows } = ended else {
         panic!("a fetch ended as {ended:?}")
@@ -246,35 +246,35 @@ fn fetched(bench: &mut dyn Bench, node: u32) -> Fetched {
 }
 
 /// Reads as the executor does: fetches what is not in memory.
-fn get(bench: &mut dyn Bench, node: u32, key: &str) -> Option<Bytes> {
+fn get(bench: &mut dyn LedgerFixture, node: u32, key: &str) -> Option<Bytes> {
     let read = bench.node(node).get(key.as_bytes());
     match read {
         Read::Ready(row) => row,
-        Read::Miss => match fetch(bench, node, Want::Row(key.into())) {
-            Fetched::Row(row) => row,
-            Fetched::Rows(_) => panic!("asked for a row"),
+        Read::Miss => match fetch(bench, node, RowRequest::Row(key.into())) {
+            FetchResult::Row(row) => row,
+            FetchResult::Rows(_) => panic!("asked for a row"),
         },
     }
 }
 
-fn scan(bench: &mut dyn Bench, node: u32, range: Range) -> Vec<(String, Bytes)> {
+fn scan(bench: &mut dyn LedgerFixture, node: u32, range: Range) -> Vec<(String, Bytes)> {
     let read = bench.node(node).scan(&range);
     let rows = match read {
         Read::Ready(rows) => rows,
-        Read::Miss => match fetch(bench, node, Want::Rows(range)) {
-            Fetched::Rows(rows) => rows,
-            Fetched::Row(_) => panic!("asked for rows"),
+        Read::Miss => match fetch(bench, node, RowRequest::Rows(range)) {
+            FetchResult::Rows(rows) => rows,
+            FetchResult::Row(_) => panic!("asked for rows"),
         },
     };
     rows.into_iter().map(|(key, row)| (String::from_utf8_lossy(&key).into(), row)).collect()
 }
 
-fn keys(bench: &mut dyn Bench, node: u32) -> Vec<String> {
+fn keys(bench: &mut dyn LedgerFixture, node: u32) -> Vec<String> {
     let all = Range { from: Vec::new(), to: b"z".to_vec(), order: Order::Up, limit: 1_000 };
     scan(bench, node, all).into_iter().map(|(key, _)| key).collect()
 }
 
-fn ended(bench: &mut dyn Bench, node: u32) -> Completion {
+fn ended(bench: &mut dyn LedgerFixture, node: u32) -> Completion {
     let completion = (0..SETTLINGS_MAX).find_map(|_| {
         bench.settle();
         bench.node(node).poll()

@@ -11,15 +11,15 @@ use crate::storage;
 
 /// The header of a journal. It exists as long as any part does.
 #[data]
-pub struct Header {
+pub struct JournalHeader {
     pub entity: Address,
-    pub state: State,
+    pub state: JournalState,
 }
 
 /// The meaning of a journal's parts.
 #[data]
 #[derive(Copy)]
-pub enum State {
+pub enum JournalState {
     /// They are invalid, and the next leader removes them.
     Void,
     /// They are writes of a command that has committed. The record that applies a part removes it.
@@ -69,8 +69,8 @@ mod tests {
         let rows = [(vec![1], Some(Bytes::from_static(&[2]))), (vec![3], None)];
         let part = pack(&entity, &mut rows.into_iter().peekable(), 100).unwrap();
         let mut stored = vec![storage::journal(&entity), storage::journal_part(&entity, 5), part];
-        for state in [State::Void, State::Committed, State::Saved] {
-            stored.push(Header { entity: entity.clone(), state }.encoded(Release::NEWEST));
+        for state in [JournalState::Void, JournalState::Committed, JournalState::Saved] {
+            stored.push(JournalHeader { entity: entity.clone(), state }.encoded(Release::NEWEST));
         }
         assert_eq!(
             HEXLOWER.encode(&entity::digest::sha256(&stored.concat())[..8]),

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use entity::Time;
-use entity::transaction::{Range, Read, Want};
+use entity::transaction::{Range, Read, RowRequest};
 
 use crate::record::{Fence, Record};
 
@@ -35,7 +35,7 @@ pub trait Ledger {
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>>;
 
     /// Brings committed rows into memory. Ends as [`Completion::Fetched`] or [`Completion::Unreadable`].
-    fn fetch(&mut self, ticket: u64, want: Want);
+    fn fetch(&mut self, ticket: u64, want: RowRequest);
 
     /// Hints that rows will soon be read. It has no completion.
     fn prefetch(&self, _keys: &mut dyn Iterator<Item = Bytes>) {}
@@ -76,7 +76,7 @@ pub enum Completion {
     Fetched {
         /// The ticket passed to [`Ledger::fetch`].
         ticket: u64,
-        rows: Fetched,
+        rows: FetchResult,
     },
     /// The requested rows cannot be read. The activation ends, because another replica may have them.
     Unreadable,
@@ -84,9 +84,9 @@ pub enum Completion {
 
 /// The result of [`Ledger::fetch`].
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Fetched {
-    /// For [`Want::Row`].
+pub enum FetchResult {
+    /// For [`RowRequest::Row`].
     Row(Option<Bytes>),
-    /// For [`Want::Rows`].
+    /// For [`RowRequest::Rows`].
     Rows(Vec<(Bytes, Bytes)>),
 }

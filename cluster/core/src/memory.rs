@@ -1,6 +1,6 @@
 //! In-memory ledger for tests, with scripted faults.
 //!
-//! A [`MemoryShard`] is the shared state, and each node accesses it through its own [`Seat`]. Entries are appended to
+//! A [`MemoryShard`] is the shared state, and each node accesses it through its own [`MemoryLedger`]. Entries are appended to
 //! the log when they are proposed, and are applied in that order.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use entity::Time;
 use entity::limits::RECORD_BYTES_MAX;
-use entity::transaction::{Order, Range, Read, Want};
+use entity::transaction::{Order, Range, Read, RowRequest};
 
-use crate::ledger::{Completion, Fetched, Ledger};
+use crate::ledger::{Completion, FetchResult, Ledger};
 use crate::record::{Fence, Record};
 
 /// The scripted outcome of a proposed record.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Fate {
+pub enum CommitFate {
     /// It commits at once.
     Commit,
     /// It commits after so many calls of [`MemoryShard::advance`]; so does whatever follows it.
@@ -30,7 +30,7 @@ pub enum Fate {
 
 /// Whether reads hit memory or need a fetch.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum Reads {
+pub enum ReadBehavior {
     /// Everything is in memory.
     #[default]
     Warm,
@@ -56,36 +56,36 @@ pub struct MemoryShard {
     applied: u64,
     current: Fence,
     time: Time,
-    log: VecDeque<Entry>,
-    script: VecDeque<Fate>,
-    seats: BTreeMap<u32, SeatState>,
+    log: VecDeque<MemoryLogEntry>,
+    script: VecDeque<CommitFate>,
+    seats: BTreeMap<u32, MemoryLedgerState>,
     /// How long a fetch takes, in calls of [`MemoryShard::advance`].
     fetch_delay: u32,
-    pub reads: Reads,
+    pub reads: ReadBehavior,
     pub completion_order: CompletionOrder,
     /// Every record applied, newest last, when [`MemoryShard::keep_history`] was called.
     history: Option<Vec<Record>>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct SeatState {
+struct MemoryLedgerState {
     activation: u64,
     completions: VecDeque<Completion>,
 }
 
 #[derive(Clone, Debug)]
-struct Entry {
+struct MemoryLogEntry {
     seat: u32,
     delay: u32,
-    content: Content,
+    content: MemoryLogPayload,
 }
 
 #[derive(Clone, Debug)]
-enum Content {
+enum MemoryLogPayload {
     Claim,
-    Record(Record, Fate),
+    Record(Record, CommitFate),
     Barrier { ticket: u64, activation: u64 },
-    Fetch { ticket: u64, want: Want },
+    Fetch { ticket: u64, want: RowRequest },
 }
 
 impl MemoryShard {
@@ -94,7 +94,7 @@ impl MemoryShard {
     }
 
     /// The fates of the next records; later ones commit.
-    pub fn script(&mut self, fates: impl IntoIterator<Item = Fate>) {
+    pub fn script(&mut self, fates: impl IntoIterator<Item = CommitFate>) {
         self.script.extend(fates);
     }
 
@@ -114,9 +114,9 @@ impl MemoryShard {
     }
 
     /// The ledger of one node. A node that restarts uses a new number.
-    pub fn seat(&mut self, number: u32) -> Seat<'_> {
+    pub fn seat(&mut self, number: u32) -> MemoryLedger<'_> {
         self.seats.entry(number).or_default();
-        Seat { shard: self, number }
+        MemoryLedger { shard: self, number }
     }
 
     /// Drops the entries of a node that are not applied yet, as if they were lost in transit.
@@ -155,8 +155,8 @@ impl MemoryShard {
         self.time
     }
 
-    fn enqueue(&mut self, seat: u32, delay: u32, content: Content) {
-        self.log.push_back(Entry { seat, delay, content });
+    fn enqueue(&mut self, seat: u32, delay: u32, content: MemoryLogPayload) {
+        self.log.push_back(MemoryLogEntry { seat, delay, content });
         self.apply_due();
     }
 
@@ -168,22 +168,22 @@ impl MemoryShard {
         }
     }
 
-    fn apply(&mut self, seat: u32, content: Content) -> Completion {
+    fn apply(&mut self, seat: u32, content: MemoryLogPayload) -> Completion {
         match content {
-            Content::Claim => {
+            MemoryLogPayload::Claim => {
                 let activation = self.begin_activation();
                 self.seats.entry(seat).or_default().activation = activation;
                 Completion::Claimed { activation, time: self.time }
             }
-            Content::Record(record, fate) => self.apply_record(record, fate),
-            Content::Barrier { ticket, activation } => {
+            MemoryLogPayload::Record(record, fate) => self.apply_record(record, fate),
+            MemoryLogPayload::Barrier { ticket, activation } => {
                 let holds = self.current.activation == activation;
                 Completion::Barrier { ticket, holds }
             }
-            Content::Fetch { ticket, want } => {
+            MemoryLogPayload::Fetch { ticket, want } => {
                 let rows = match want {
-                    Want::Row(key) => Fetched::Row(self.rows.get(&key[..]).cloned()),
-                    Want::Rows(range) => Fetched::Rows(self.range(&range)),
+                    RowRequest::Row(key) => FetchResult::Row(self.rows.get(&key[..]).cloned()),
+                    RowRequest::Rows(range) => FetchResult::Rows(self.range(&range)),
                 };
                 Completion::Fetched { ticket, rows }
             }
@@ -196,12 +196,12 @@ impl MemoryShard {
         self.applied
     }
 
-    fn apply_record(&mut self, record: Record, fate: Fate) -> Completion {
+    fn apply_record(&mut self, record: Record, fate: CommitFate) -> Completion {
         let fence = record.fence;
-        if fate == Fate::Rival {
+        if fate == CommitFate::Rival {
             self.begin_activation();
         }
-        if fate == Fate::DropUnknown {
+        if fate == CommitFate::DropUnknown {
             return Completion::Unknown { fence };
         }
         let next = Fence { sequence: self.current.sequence + 1, ..self.current };
@@ -222,10 +222,11 @@ impl MemoryShard {
             };
         }
         match fate {
-            Fate::CommitUnknown => Completion::Unknown { fence },
-            Fate::Commit | Fate::Delay(_) | Fate::DropUnknown | Fate::Rival => {
-                Completion::Committed { fence }
-            }
+            CommitFate::CommitUnknown => Completion::Unknown { fence },
+            CommitFate::Commit
+            | CommitFate::Delay(_)
+            | CommitFate::DropUnknown
+            | CommitFate::Rival => Completion::Committed { fence },
         }
     }
 
@@ -253,46 +254,46 @@ impl MemoryShard {
 
 /// One node's [`Ledger`] on a [`MemoryShard`].
 #[derive(Debug)]
-pub struct Seat<'a> {
+pub struct MemoryLedger<'a> {
     shard: &'a mut MemoryShard,
     number: u32,
 }
 
-impl Ledger for Seat<'_> {
+impl Ledger for MemoryLedger<'_> {
     fn claim(&mut self) {
-        self.shard.enqueue(self.number, 0, Content::Claim);
+        self.shard.enqueue(self.number, 0, MemoryLogPayload::Claim);
     }
 
     fn commit(&mut self, record: Record) {
         let bytes = record.bytes();
         assert!(bytes <= RECORD_BYTES_MAX, "a record of {bytes} bytes");
-        let fate = self.shard.script.pop_front().unwrap_or(Fate::Commit);
-        let delay = if let Fate::Delay(delay) = fate { delay } else { 0 };
-        self.shard.enqueue(self.number, delay, Content::Record(record, fate));
+        let fate = self.shard.script.pop_front().unwrap_or(CommitFate::Commit);
+        let delay = if let CommitFate::Delay(delay) = fate { delay } else { 0 };
+        self.shard.enqueue(self.number, delay, MemoryLogPayload::Record(record, fate));
     }
 
     fn barrier(&mut self, ticket: u64) {
         let activation = self.shard.seats[&self.number].activation;
-        self.shard.enqueue(self.number, 0, Content::Barrier { ticket, activation });
+        self.shard.enqueue(self.number, 0, MemoryLogPayload::Barrier { ticket, activation });
     }
 
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         match self.shard.reads {
-            Reads::Warm => Read::Ready(self.shard.rows.get(key).cloned()),
-            Reads::Cold => Read::Miss,
+            ReadBehavior::Warm => Read::Ready(self.shard.rows.get(key).cloned()),
+            ReadBehavior::Cold => Read::Miss,
         }
     }
 
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
         match self.shard.reads {
-            Reads::Warm => Read::Ready(self.shard.range(range)),
-            Reads::Cold => Read::Miss,
+            ReadBehavior::Warm => Read::Ready(self.shard.range(range)),
+            ReadBehavior::Cold => Read::Miss,
         }
     }
 
-    fn fetch(&mut self, ticket: u64, want: Want) {
+    fn fetch(&mut self, ticket: u64, want: RowRequest) {
         let delay = self.shard.fetch_delay;
-        self.shard.enqueue(self.number, delay, Content::Fetch { ticket, want });
+        self.shard.enqueue(self.number, delay, MemoryLogPayload::Fetch { ticket, want });
     }
 
     fn poll(&mut self) -> Option<Completion> {

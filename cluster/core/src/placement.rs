@@ -13,13 +13,13 @@ use crate::transport::NodeId;
 
 /// A node that can hold replicas.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Candidate<'a> {
+pub struct PlacementCandidate<'a> {
     node: NodeId,
     zone: &'a str,
     weight: u32,
 }
 
-impl<'a> Candidate<'a> {
+impl<'a> PlacementCandidate<'a> {
     /// A node with its zone and its weight. With weight 0 it gets no replicas.
     pub fn new(node: NodeId, zone: &'a str, weight: u32) -> Self {
         Self { node, zone, weight }
@@ -41,7 +41,10 @@ impl<'a> Candidate<'a> {
 }
 
 /// The nodes by their score for a shard, the best first, without those of weight 0.
-pub fn rank<'a>(shard: ShardId, candidates: &[Candidate<'a>]) -> Vec<Candidate<'a>> {
+pub fn rank<'a>(
+    shard: ShardId,
+    candidates: &[PlacementCandidate<'a>],
+) -> Vec<PlacementCandidate<'a>> {
     let mut ranked: Vec<_> = candidates.iter().filter(|it| it.weight > 0).cloned().collect();
     ranked.sort_by_key(|it| (Reverse(it.score(shard)), it.node));
     ranked
@@ -54,7 +57,7 @@ pub fn region(zone: &str) -> Option<&str> {
 
 /// Chooses `copies` nodes for a shard, or all if there are fewer. No two are in one region as long as another region is
 /// left, and the same holds for zones.
-pub fn place(shard: ShardId, candidates: &[Candidate<'_>], copies: usize) -> Vec<NodeId> {
+pub fn place(shard: ShardId, candidates: &[PlacementCandidate<'_>], copies: usize) -> Vec<NodeId> {
     let (mut left, mut zones) = (rank(shard, candidates), Vec::<&str>::new());
     let next = |_| {
         let neighbours = |zone: &str| {
@@ -72,7 +75,7 @@ pub fn place(shard: ShardId, candidates: &[Candidate<'_>], copies: usize) -> Vec
 /// share yet, or the best of all if each does. The meta group has almost no load and does not count.
 pub fn spread(
     groups: impl IntoIterator<Item = GroupId>,
-    candidates: &[Candidate<'_>],
+    candidates: &[PlacementCandidate<'_>],
     copies: usize,
 ) -> BTreeMap<GroupId, Vec<NodeId>> {
     let groups: BTreeSet<_> = groups.into_iter().collect();
@@ -93,7 +96,7 @@ pub fn spread(
 
 /// Puts a node first among those of a shard, if it is a candidate. If it is not among them, it replaces the last one
 /// of its zone, or else of its region, or else the last one.
-pub fn pin(nodes: &mut [NodeId], node: NodeId, candidates: &[Candidate<'_>]) {
+pub fn pin(nodes: &mut [NodeId], node: NodeId, candidates: &[PlacementCandidate<'_>]) {
     let zone = |node: NodeId| candidates.iter().find(|it| it.node == node).map(|it| it.zone);
     if zone(node).is_none() || nodes.is_empty() {
         return;
@@ -107,10 +110,10 @@ pub fn pin(nodes: &mut [NodeId], node: NodeId, candidates: &[Candidate<'_>]) {
 
 /// The number of shards that each node should lead, by weight. The remainder goes to the nodes that are furthest below
 /// their share.
-fn shares(count: usize, candidates: &[Candidate<'_>]) -> BTreeMap<NodeId, u64> {
-    let (count, weight) = (count as u64, |it: &Candidate<'_>| u64::from(it.weight));
+fn shares(count: usize, candidates: &[PlacementCandidate<'_>]) -> BTreeMap<NodeId, u64> {
+    let (count, weight) = (count as u64, |it: &PlacementCandidate<'_>| u64::from(it.weight));
     let whole = candidates.iter().map(weight).sum::<u64>().max(1);
-    let part = |it: &Candidate<'_>| (it.node, count * weight(it) / whole);
+    let part = |it: &PlacementCandidate<'_>| (it.node, count * weight(it) / whole);
     let mut leads: BTreeMap<_, _> = candidates.iter().map(part).collect();
     let mut lacking: Vec<_> = candidates.iter().collect();
     lacking.sort_by_key(|it| (Reverse(count * weight(it) % whole), it.node));
@@ -154,9 +157,10 @@ const fn mix(number: u64) -> u64 {
 mod tests {
     use super::*;
 
-    fn nodes(weights: &[u32]) -> Vec<Candidate<'static>> {
+    fn nodes(weights: &[u32]) -> Vec<PlacementCandidate<'static>> {
         let node = |index: usize| NodeId(u32::try_from(index + 1).unwrap());
-        let one = |(index, weight): (usize, &u32)| Candidate::new(node(index), "", *weight);
+        let one =
+            |(index, weight): (usize, &u32)| PlacementCandidate::new(node(index), "", *weight);
         weights.iter().enumerate().map(one).collect()
     }
 
@@ -240,7 +244,8 @@ mod tests {
     #[test]
     fn a_pinned_node_comes_first_and_keeps_the_zones_apart() {
         let zones = (1..).map(NodeId).zip(["a", "b", "c", "b", "d"]);
-        let candidates: Vec<_> = zones.map(|(it, zone)| Candidate::new(it, zone, 100)).collect();
+        let candidates: Vec<_> =
+            zones.map(|(it, zone)| PlacementCandidate::new(it, zone, 100)).collect();
         for (node, expected) in [(2, [2, 1, 3]), (4, [4, 1, 3]), (5, [5, 1, 2]), (9, [1, 2, 3])] {
             let mut nodes = [1, 2, 3].map(NodeId);
             pin(&mut nodes, NodeId(node), &candidates);
@@ -251,8 +256,10 @@ mod tests {
     #[test]
     fn copies_are_spread_over_regions_before_zones() {
         let zones = ["eu/a", "eu/b", "eu/c", "eu/c", "us/a", "us/a", "asia/a"];
-        let candidates: Vec<_> =
-            (0..).zip(zones).map(|(it, zone)| Candidate::new(NodeId(it), zone, 100)).collect();
+        let candidates: Vec<_> = (0..)
+            .zip(zones)
+            .map(|(it, zone)| PlacementCandidate::new(NodeId(it), zone, 100))
+            .collect();
         for shard in (0..200).map(ShardId) {
             let in_eu = |nodes: Vec<NodeId>| nodes.iter().filter(|it| it.0 < 4).count();
             let three = place(shard, &candidates, 3);
@@ -266,7 +273,7 @@ mod tests {
         let zones = ["a", "a", "a", "b", "b", "c"];
         let nodes: Vec<_> = (1..).map(NodeId).zip(zones).collect();
         let candidates: Vec<_> =
-            nodes.iter().map(|(node, zone)| Candidate::new(*node, zone, 100)).collect();
+            nodes.iter().map(|(node, zone)| PlacementCandidate::new(*node, zone, 100)).collect();
         let zone = |node: &NodeId| zones[node.0 as usize - 1];
         for shard in (0..500).map(ShardId) {
             let placed: BTreeSet<_> = place(shard, &candidates, 3).iter().map(zone).collect();

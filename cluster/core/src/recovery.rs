@@ -59,15 +59,15 @@ pub struct Recovery {
     /// It is later than every id, version and fencing token of the old cluster.
     pub at: Time,
     /// The links whose ends disagree beyond repair.
-    pub mismatches: Vec<Mismatch>,
+    pub mismatches: Vec<LinkMismatch>,
     /// By shard; none if its rows are lost.
-    origins: Vec<Option<Origin>>,
+    origins: Vec<Option<RowOrigin>>,
     outboxes: BTreeMap<(ShardId, ShardId), Vec<Envelope>>,
 }
 
 /// A link whose ends disagree.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Mismatch {
+pub struct LinkMismatch {
     pub from: ShardId,
     pub to: ShardId,
     /// Envelopes that were sent, but are neither handled nor still available.
@@ -78,7 +78,7 @@ pub struct Mismatch {
 
 /// The source of a shard's rows.
 #[derive(Clone, Debug)]
-struct Origin {
+struct RowOrigin {
     slots: Range<u16>,
     /// The survivor that has them.
     shard: Option<ShardId>,
@@ -164,11 +164,11 @@ impl Survivors {
     }
 
     /// Finds the rows of a shard. Those of the shards before it are known.
-    fn origin(&self, shard: ShardId, recovery: &Recovery) -> Option<Origin> {
+    fn origin(&self, shard: ShardId, recovery: &Recovery) -> Option<RowOrigin> {
         let (directory, own) = (&recovery.directory, self.0.get(&shard));
         let slots = own.map(|it| recovery.after(it.parents.len()).range(shard));
         if let Some(slots) = slots.filter(|it| !it.is_empty()) {
-            return Some(Origin { slots, shard: Some(shard), copied: Vec::new() });
+            return Some(RowOrigin { slots, shard: Some(shard), copied: Vec::new() });
         }
         // It is the child of a split, and has not adopted its slots.
         let (split, parent) = recovery.birth(shard)?;
@@ -177,7 +177,7 @@ impl Survivors {
             return Some(of_parent.clone());
         }
         let slots = recovery.after(split + 1).range(shard);
-        let mut origin = Origin { slots, shard: own.and(Some(shard)), copied: Vec::new() };
+        let mut origin = RowOrigin { slots, shard: own.and(Some(shard)), copied: Vec::new() };
         for parcel in self.unhandled(parent, shard).flat_map(|it| it.parcels).filter(is_control) {
             let control = Control::decode(&parcel.body).expect(VERIFIED);
             if control == Control::Clear {
@@ -209,11 +209,11 @@ impl Survivors {
         outbox.into_iter().flatten().map(|(_, sealed)| sealed)
     }
 
-    fn mismatch(&self, from: ShardId, to: ShardId) -> Mismatch {
+    fn mismatch(&self, from: ShardId, to: ShardId) -> LinkMismatch {
         let (sent, LinkIn { handled, messages }) = (self.sent(from, to), self.handled(from, to));
         let lost = sent.saturating_sub(handled + self.left(from, to).count() as u64);
         let orphaned = (handled + u64::from(messages > 0)).saturating_sub(sent);
-        Mismatch { from, to, lost, orphaned }
+        LinkMismatch { from, to, lost, orphaned }
     }
 
     /// The envelopes that are left of a link, without the messages that are handled.

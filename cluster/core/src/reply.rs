@@ -30,7 +30,7 @@ const HEAD_BYTES: usize = 29;
 
 /// Outcome of an internal command, kept for repeats.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Reply {
+pub struct InternalReply {
     /// The sender that assigned the command's id.
     pub sender: u64,
     /// The command's sequence number.
@@ -41,7 +41,7 @@ pub struct Reply {
     pub outcome: Outcome,
 }
 
-impl Reply {
+impl InternalReply {
     /// Adds it to a row.
     pub fn add_to(&self, row: &mut Vec<u8>) {
         let body = self.outcome.bytes();
@@ -57,7 +57,7 @@ impl Reply {
         row.put_slice(body);
     }
 
-    /// Decodes all replies of a row. `None` if the row was not written by [`Reply::add_to`].
+    /// Decodes all replies of a row. `None` if the row was not written by [`InternalReply::add_to`].
     pub fn all_of(row: &Bytes) -> Option<Vec<Self>> {
         let (mut rest, mut all) = (row.clone(), Vec::new());
         if rest.try_get_u8().ok()? != VERSION || rest.is_empty() {
@@ -109,7 +109,7 @@ mod tests {
         let outcomes = [Outcome::Reply(Bytes::from_static(b"yes")), Outcome::Refusal(Bytes::new())];
         let mut row = Vec::new();
         for (number, outcome) in (1..).zip(outcomes) {
-            Reply { sender: 7, number, at: Time(5), outcome }.add_to(&mut row);
+            InternalReply { sender: 7, number, at: Time(5), outcome }.add_to(&mut row);
         }
         row
     }
@@ -125,7 +125,9 @@ mod tests {
     #[test]
     fn arbitrary_input_is_replies_or_none() {
         fuzz::target("replies").seeds([row()]).run(|bytes| {
-            let Some(replies) = Reply::all_of(&Bytes::copy_from_slice(bytes)) else { return };
+            let Some(replies) = InternalReply::all_of(&Bytes::copy_from_slice(bytes)) else {
+                return;
+            };
             let mut row = Vec::new();
             for reply in &replies {
                 reply.add_to(&mut row);

@@ -13,25 +13,25 @@ use crate::slots::ShardId;
 /// A command keeps its id in every retry. A restarted sender must have a new incarnation, because it has lost its
 /// counters.
 #[derive(Debug)]
-pub struct Sender {
+pub struct CommandIdAllocator {
     incarnation: u64,
-    lines: BTreeMap<ShardId, Line>,
+    lines: BTreeMap<ShardId, ShardSequence>,
 }
 
 #[derive(Debug, Default)]
-struct Line {
+struct ShardSequence {
     last: u64,
     unanswered: BTreeSet<u64>,
 }
 
 /// A command that waits for its answer.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Sent {
+pub struct PendingCommandId {
     shard: ShardId,
     number: u64,
 }
 
-impl Sender {
+impl CommandIdAllocator {
     /// `incarnation` must never have been used before.
     pub fn new(incarnation: u64) -> Self {
         Self { incarnation, lines: BTreeMap::new() }
@@ -39,7 +39,7 @@ impl Sender {
 
     /// Allocates the id of the next command to a shard. None while the window of unanswered commands is full: an id
     /// fixes the acknowledged number, so the shard would refuse every retry of it.
-    pub fn name(&mut self, shard: ShardId, now: Time) -> Option<(Sent, RequestId)> {
+    pub fn name(&mut self, shard: ShardId, now: Time) -> Option<(PendingCommandId, RequestId)> {
         let line = self.lines.entry(shard).or_default();
         let number = line.last + 1;
         let acknowledged = line.unanswered.first().map_or(line.last, |first| first - 1);
@@ -51,11 +51,11 @@ impl Sender {
         // A split copies a shard's state of its senders, so each target shard needs a distinct sender id.
         let sender = self.incarnation ^ u64::from(shard.0) << u32::BITS;
         let id = RequestId::Inside { sender, number, birth: now, acknowledged };
-        Some((Sent { shard, number }, id))
+        Some((PendingCommandId { shard, number }, id))
     }
 
     /// Acknowledges a command whose answer has arrived, or will never be requested again.
-    pub fn answered(&mut self, sent: Sent) {
+    pub fn answered(&mut self, sent: PendingCommandId) {
         if let Some(line) = self.lines.get_mut(&sent.shard) {
             line.unanswered.remove(&sent.number);
         }
@@ -68,8 +68,8 @@ mod tests {
 
     #[test]
     fn what_all_answers_are_known_of_is_acknowledged() {
-        let mut sender = Sender::new(7);
-        let named = |sender: &mut Sender| {
+        let mut sender = CommandIdAllocator::new(7);
+        let named = |sender: &mut CommandIdAllocator| {
             let (sent, id) = sender.name(ShardId(1), Time(5)).expect("few wait");
             let RequestId::Inside { number, acknowledged, .. } = id else { panic!() };
             (sent, number, acknowledged)
@@ -85,7 +85,7 @@ mod tests {
 
     #[test]
     fn commands_in_flight_per_sender_are_limited() {
-        let mut sender = Sender::new(7);
+        let mut sender = CommandIdAllocator::new(7);
         let mut name = || sender.name(ShardId(1), Time(5));
         let sent: Vec<_> = (0..SENDER_WINDOW).map(|_| name().expect("there is room").0).collect();
         assert_eq!(name(), None);

@@ -130,14 +130,14 @@ pub struct Residence {
     /// The position in the group's log after which this was written. The time is that of the shard.
     pub after: Position,
     /// The state of the shard's rows in this group.
-    pub stage: Stage,
+    pub stage: ResidenceStage,
 }
 
 /// A stage of a [`Residence`].
 #[data]
-pub enum Stage {
+pub enum ResidenceStage {
     /// The rows are being copied here.
-    Filling(Progress),
+    Filling(ShardCopyProgress),
     /// The shard runs here.
     Serving,
     /// The shard never runs here again. Its rows are complete.
@@ -149,7 +149,7 @@ pub enum Stage {
 /// Progress of copying a shard from its source group.
 #[data]
 #[derive(Default)]
-pub struct Progress {
+pub struct ShardCopyProgress {
     /// The position up to which its records are copied. None at the start.
     pub read: Option<Position>,
     /// The first key whose row is not copied: [`ROWS_END`] in the end.

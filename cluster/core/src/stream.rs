@@ -32,9 +32,9 @@ pub struct Publication {
 /// Hash of an entity's address in a feed of changes, for cache invalidation. A collision only causes a needless
 /// invalidation.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub struct Mark(pub u32);
+pub struct ChangeMark(pub u32);
 
-impl Mark {
+impl ChangeMark {
     /// The mark of an entity. It never changes.
     pub fn of(address: &Address) -> Self {
         let mark = crc32c::crc32c(&address.kind.to_bytes());
@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn marks_never_change() {
         let address = |kind, key: &[u8]| Address { kind, key: key.to_vec() };
-        assert_eq!(Mark::of(&address(1, b"ann")), Mark(2_729_357_047));
-        assert_ne!(Mark::of(&address(2, b"ann")), Mark::of(&address(1, b"ann")));
+        assert_eq!(ChangeMark::of(&address(1, b"ann")), ChangeMark(2_729_357_047));
+        assert_ne!(ChangeMark::of(&address(2, b"ann")), ChangeMark::of(&address(1, b"ann")));
     }
 }

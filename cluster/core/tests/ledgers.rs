@@ -1,12 +1,12 @@
 //! Runs the conformance suite against the in-memory ledger, and against a broken one.
 
-use cluster::conformance::{self, Bench};
+use cluster::conformance::{self, LedgerFixture};
 use cluster::ledger::Ledger;
-use cluster::memory::{MemoryShard, Reads};
+use cluster::memory::{MemoryShard, ReadBehavior};
 
 struct InMemory(MemoryShard);
 
-impl Bench for InMemory {
+impl LedgerFixture for InMemory {
     fn node(&mut self, node: u32) -> Box<dyn Ledger + '_> {
         Box::new(self.0.seat(node))
     }
@@ -25,7 +25,7 @@ fn in_memory_and_warm() {
 fn in_memory_and_cold() {
     conformance::run(|| {
         let mut shard = MemoryShard::new();
-        shard.reads = Reads::Cold;
+        shard.reads = ReadBehavior::Cold;
         InMemory(shard)
     });
 }
@@ -33,7 +33,7 @@ fn in_memory_and_cold() {
 /// A ledger that forgets the fence, to see that the suite notices.
 struct Unfenced(MemoryShard);
 
-impl Bench for Unfenced {
+impl LedgerFixture for Unfenced {
     fn node(&mut self, _: u32) -> Box<dyn Ledger + '_> {
         // Both nodes share one ledger, which therefore cannot distinguish an old activation from a new one.
         Box::new(self.0.seat(0))

@@ -15,23 +15,23 @@ use fjall::{AbstractTree, Keyspace, Readable, Snapshot, UserKey};
 
 use crate::fault::guarded;
 use crate::gaps::Interval;
-use crate::shared::Shared;
+use crate::shared::FjallState;
 use crate::store::key_of;
-use crate::visible::{Live, Seen, Sound};
+use crate::visible::{EngineGroup, GroupReadView, IntactGroup};
 
 /// One of so many misses looks up the next key. That reads a block of each run, in vain where keys are random.
 const MISSES_PER_SEEK: u64 = 128;
 
-impl Shared {
+impl FjallState {
     /// The row of a key that is not empty.
     pub(crate) fn get(&self, group: GroupId, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         let keyspace = keyspace_of(key);
         let is_state = keyspace == KeyspaceId::State;
-        let in_memory = |sound: &Sound| {
+        let in_memory = |sound: &IntactGroup| {
             let change = sound.recent.get(key).map(|(_, row)| row);
             change.or_else(|| (is_state && sound.absent.contains(key)).then_some(None))
         };
-        let Some(Seen { mark, newer, older }) = self.view(group, in_memory)? else {
+        let Some(GroupReadView { mark, newer, older }) = self.view(group, in_memory)? else {
             return Ok(None);
         };
         if let Some(row) = newer {
@@ -55,7 +55,7 @@ impl Shared {
         let mut visible = self.visible_mut();
         if Arc::ptr_eq(&visible.view, view)
             && !keys.is_empty()
-            && let Some(Live::Sound(sound)) = visible.groups.get_mut(&group)
+            && let Some(EngineGroup::Sound(sound)) = visible.groups.get_mut(&group)
         {
             sound.absent.insert(keys);
         }

@@ -2,10 +2,10 @@
 
 use engine::{Applied, EngineError, GroupId, Mark, check};
 
-use crate::shared::Shared;
-use crate::visible::{Live, Sound, Visible};
+use crate::shared::FjallState;
+use crate::visible::{EngineGroup, IntactGroup, ReadView};
 
-impl Shared {
+impl FjallState {
     /// Makes changes visible, all of them or none. Returns how many bytes there are in memory.
     pub(crate) fn gather(&self, batch: Vec<(GroupId, Applied)>) -> Result<u64, EngineError> {
         let visible = self.visible();
@@ -29,12 +29,13 @@ impl Shared {
     }
 
     /// A group of which it is known that it is not damaged.
-    fn sound_or_new<'a>(&self, visible: &'a mut Visible, group: GroupId) -> &'a mut Sound {
-        let new =
-            || Live::sound(Mark { generation: self.begin_generation(), ..Mark::default() }, 0);
+    fn sound_or_new<'a>(&self, visible: &'a mut ReadView, group: GroupId) -> &'a mut IntactGroup {
+        let new = || {
+            EngineGroup::sound(Mark { generation: self.begin_generation(), ..Mark::default() }, 0)
+        };
         match visible.groups.entry(group).or_insert_with(new) {
-            Live::Sound(sound) => sound,
-            Live::Damaged { .. } => unreachable!("group {group} was looked at a moment ago"),
+            EngineGroup::Sound(sound) => sound,
+            EngineGroup::Damaged { .. } => unreachable!("group {group} was looked at a moment ago"),
         }
     }
 }

@@ -11,7 +11,7 @@ use engine::{Applied, Change};
 use entity::transaction::Order;
 use itertools::{Either, Itertools};
 
-use crate::filter::{Filter, KeyHash};
+use crate::filter::{KeyHash, MemtableBloomFilter};
 
 /// What a change costs besides its key and value, in bytes.
 const CHANGE_BYTES: usize = 64;
@@ -19,20 +19,20 @@ const CHANGE_BYTES: usize = 64;
 /// A memtable: the last change of each of some rows of a group. Changes are sorted on insert: sorting a full buffer at
 /// once would stall its group for 20 ms.
 #[derive(Debug, Default)]
-pub(crate) struct Buffer {
-    state: Rows,
-    streams: Rows,
+pub(crate) struct Memtable {
+    state: MemtableRows,
+    streams: MemtableRows,
     bytes: usize,
     /// Key hashes for the filter, until it is sealed. Keys are hashed while they are in the processor's cache.
     hashes: Vec<KeyHash>,
     /// None until it is sealed.
-    filter: Option<Filter>,
+    filter: Option<MemtableBloomFilter>,
 }
 
-type Rows = BTreeMap<RowKey, Option<Bytes>>;
+type MemtableRows = BTreeMap<RowKey, Option<Bytes>>;
 
 /// Keys from one to another.
-pub(crate) type Within<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
+pub(crate) type KeyBounds<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
 
 /// A key, and its first bytes as a number that sorts as they do: most comparisons end there, and do not look for the
 /// rest somewhere in a record.
@@ -58,7 +58,7 @@ impl RowKey {
     }
 }
 
-impl Buffer {
+impl Memtable {
     pub(crate) fn gather(&mut self, changes: Vec<Change>) {
         for change in changes {
             self.bytes += change_bytes(&change);
@@ -73,7 +73,7 @@ impl Buffer {
 
     /// Makes the buffer immutable, and builds its filter.
     pub(crate) fn seal(mut self) -> Arc<Self> {
-        self.filter = Some(Filter::of(&take(&mut self.hashes)));
+        self.filter = Some(MemtableBloomFilter::of(&take(&mut self.hashes)));
         Arc::new(self)
     }
 
@@ -92,7 +92,7 @@ impl Buffer {
         self.rows(keyspace_of(key)).get(&RowKey::of(key))
     }
 
-    fn rows(&self, keyspace: KeyspaceId) -> &Rows {
+    fn rows(&self, keyspace: KeyspaceId) -> &MemtableRows {
         match keyspace {
             KeyspaceId::State => &self.state,
             KeyspaceId::Streams => &self.streams,
@@ -102,9 +102,9 @@ impl Buffer {
 
 /// Merges the changes within a range from several buffers, newest first; the newest change of a key wins.
 pub(crate) fn newest<'a>(
-    buffers: impl Iterator<Item = &'a Buffer>,
+    buffers: impl Iterator<Item = &'a Memtable>,
     keyspaces: &'static [KeyspaceId],
-    (from, to): Within<'_>,
+    (from, to): KeyBounds<'_>,
     order: Order,
 ) -> impl Iterator<Item = (&'a Bytes, Option<&'a Bytes>)> {
     let range = (from.map(RowKey::of), to.map(RowKey::of));

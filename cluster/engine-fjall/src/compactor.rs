@@ -18,9 +18,9 @@ use fjall::{AbstractTree, Keyspace};
 
 use crate::fault::{failed, guarded};
 use crate::options::{RUNS_HURRIED, TABLE_BYTES};
-use crate::reclaim::{Reclaimer, Step};
-use crate::shared::Shared;
-use crate::watcher::Polling;
+use crate::reclaim::{ReclaimStep, Reclaimer};
+use crate::shared::FjallState;
+use crate::watcher::PollTimer;
 
 /// Pause before replaced tables are removed, and between the steps that free space.
 const REST: Duration = Duration::from_millis(100);
@@ -39,7 +39,7 @@ struct Tables {
 }
 
 /// Works until the engine is closed, or merging fails.
-pub(crate) fn run(shared: &Arc<Shared>, polling: &Polling) {
+pub(crate) fn run(shared: &Arc<FjallState>, polling: &PollTimer) {
     let mut keyspaces = <[(Tables, Reclaimer); 3]>::default();
     let mut rest = Some(Duration::ZERO);
     while polling.pause(rest) {
@@ -58,7 +58,7 @@ pub(crate) fn run(shared: &Arc<Shared>, polling: &Polling) {
 
 /// Merges some tables, or else frees some space. Returns the pause before the next step, if one is needed.
 fn step(
-    shared: &Shared,
+    shared: &FjallState,
     keyspace: &Keyspace,
     tables: &mut Tables,
     reclaimer: &mut Reclaimer,
@@ -68,27 +68,27 @@ fn step(
         return Ok(Some(Duration::ZERO));
     }
     let outcome = reclaimer.step(shared, keyspace)?;
-    tables.has_replaced |= outcome == Step::Replaced;
+    tables.has_replaced |= outcome == ReclaimStep::Replaced;
     let is_released = tables.has_replaced && release(shared, keyspace)?;
     tables.has_replaced &= !is_released;
     let is_removing = is_released || tables.held.front().is_some_and(|(id, _)| *id < tables.oldest);
     Ok(match outcome {
-        Step::Replaced | Step::Examined if shared.is_disk_full.load(Relaxed) => {
+        ReclaimStep::Replaced | ReclaimStep::Examined if shared.is_disk_full.load(Relaxed) => {
             Some(Duration::ZERO)
         }
-        Step::Replaced | Step::Examined | Step::Postponed => Some(REST),
-        Step::Idle => is_removing.then_some(REST),
+        ReclaimStep::Replaced | ReclaimStep::Examined | ReclaimStep::Postponed => Some(REST),
+        ReclaimStep::Idle => is_removing.then_some(REST),
     })
 }
 
 /// The sequence number below which no reader looks.
-pub(crate) fn watermark(shared: &Shared) -> u64 {
+pub(crate) fn watermark(shared: &FjallState) -> u64 {
     shared.store.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc()
 }
 
 /// Has fjall let go of the versions that no reader uses, which it otherwise does only after another flush and another
 /// merge. Returns whether none but the current one is left.
-fn release(shared: &Shared, keyspace: &Keyspace) -> fjall::Result<bool> {
+fn release(shared: &FjallState, keyspace: &Keyspace) -> fjall::Result<bool> {
     // Readers must not see half of a flush.
     let Some(writing) = shared.try_tables() else { return Ok(false) };
     let supervisor = &shared.store.db.supervisor;

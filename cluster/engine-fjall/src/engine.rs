@@ -18,33 +18,32 @@ use fjall::AbstractTree;
 
 use crate::background::in_background;
 use crate::buffer::applied_bytes;
-use crate::compactor;
 use crate::install::FjallInstall;
-use crate::keeper::{self, Job};
+use crate::keeper::{self, EngineJob};
 use crate::open::open;
 use crate::options::{Options, TABLE_BYTES};
-use crate::shared::Shared;
+use crate::shared::FjallState;
 use crate::snapshot::snapshot;
 use crate::store::mark_of_group;
-use crate::visible::Live;
-use crate::watcher::Polling;
-use crate::writeback;
+use crate::visible::EngineGroup;
+use crate::watcher::PollTimer;
+use crate::{compactor, writeback};
 
 /// The applied state of all groups of a node, in a folder. Dropped, it flushes, ends its threads and
 /// lets go of the folder, unless a snapshot or install of it is still there.
 pub struct FjallEngine {
-    pub(crate) shared: Arc<Shared>,
-    threads: Option<Threads>,
+    pub(crate) shared: Arc<FjallState>,
+    threads: Option<BackgroundThreads>,
 }
 
 /// The background threads.
-struct Threads {
+struct BackgroundThreads {
     keeper: JoinHandle<()>,
-    others: [Watcher; 2],
+    others: [PollingThread; 2],
 }
 
 /// A thread that polls for work.
-struct Watcher {
+struct PollingThread {
     thread: JoinHandle<()>,
     /// Dropped, it ends the thread.
     lasts: Sender<Infallible>,
@@ -67,12 +66,12 @@ impl FjallEngine {
             shared.watchers.get_or_init(|| others.each_ref().map(|it| it.thread.thread().clone()));
             let kept = Arc::clone(&shared);
             let keeper = start("engine-keeper", move || keeper::run(&kept, &jobs))?;
-            Ok(Self { shared, threads: Some(Threads { keeper, others }) })
+            Ok(Self { shared, threads: Some(BackgroundThreads { keeper, others }) })
         })
     }
 
     /// An engine that neither flushes nor merges by itself.
-    pub(crate) fn without_threads(shared: Arc<Shared>) -> Self {
+    pub(crate) fn without_threads(shared: Arc<FjallState>) -> Self {
         Self { shared, threads: None }
     }
 
@@ -83,16 +82,16 @@ impl FjallEngine {
 
     /// Ends its threads. Returns whether they had not ended before.
     pub(crate) fn stop(&mut self) -> bool {
-        let Some(Threads { keeper, others }) = self.threads.take() else { return false };
+        let Some(BackgroundThreads { keeper, others }) = self.threads.take() else { return false };
         // Before the threads are joined: the compactor begins nothing new.
-        let others = others.map(|Watcher { thread, lasts }| {
+        let others = others.map(|PollingThread { thread, lasts }| {
             drop(lasts);
             thread
         });
         self.shared.wake_watchers();
         self.shared.store.pace.hurry(true);
         self.shared.store.merging.hurry(true);
-        self.shared.send_job(Job::Stop);
+        self.shared.send_job(EngineJob::Stop);
         // A thread that panicked has ended too.
         drop((keeper.join(), others.map(JoinHandle::join)));
         true
@@ -101,11 +100,11 @@ impl FjallEngine {
 
 fn watch(
     name: &str,
-    shared: &Arc<Shared>,
-    run: fn(&Arc<Shared>, &Polling),
-) -> Result<Watcher, EngineError> {
+    shared: &Arc<FjallState>,
+    run: fn(&Arc<FjallState>, &PollTimer),
+) -> Result<PollingThread, EngineError> {
     let (shared, (lasts, closed)) = (Arc::clone(shared), channel());
-    Ok(Watcher { thread: start(name, move || run(&shared, &Polling(closed)))?, lasts })
+    Ok(PollingThread { thread: start(name, move || run(&shared, &PollTimer(closed)))?, lasts })
 }
 
 fn start(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, EngineError> {
@@ -119,7 +118,7 @@ impl Engine for FjallEngine {
     }
 
     fn state(&self, group: GroupId) -> Option<State> {
-        self.shared.visible().groups.get(&group).map(Live::state)
+        self.shared.visible().groups.get(&group).map(EngineGroup::state)
     }
 
     fn apply(&self, batch: Vec<(GroupId, Applied)>) -> Result<(), EngineError> {
@@ -178,7 +177,7 @@ impl Engine for FjallEngine {
         let old = shared.show(|groups| groups.remove(&group));
         drop(tables);
         if let Some(generation) = old.and_then(|live| live.generation()) {
-            shared.send_job(Job::Sweep(generation));
+            shared.send_job(EngineJob::Sweep(generation));
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ pub(crate) struct KeyHash(u64);
 
 /// A blocked Bloom filter. The bits of a key are in one word, so a query is one access to memory.
 #[derive(Debug)]
-pub(crate) struct Filter(Vec<u64>);
+pub(crate) struct MemtableBloomFilter(Vec<u64>);
 
 impl KeyHash {
     pub(crate) fn of(key: &[u8]) -> Self {
@@ -25,7 +25,7 @@ impl KeyHash {
     }
 }
 
-impl Filter {
+impl MemtableBloomFilter {
     pub(crate) fn of(keys: &[KeyHash]) -> Self {
         let mut words = vec![0; keys.len() / WORD_KEYS + 1];
         for key in keys {
@@ -50,7 +50,7 @@ mod tests {
         let keys: Vec<_> = (0..40_000_u32).map(|it| KeyHash::of(&it.to_be_bytes())).collect();
         for count in [0, 1, 5, 20_000] {
             let (own, others) = keys.split_at(count);
-            let filter = Filter::of(own);
+            let filter = MemtableBloomFilter::of(own);
             assert!(own.iter().all(|it| filter.may_have(*it)), "of {count}");
             let passed = others.iter().filter(|it| filter.may_have(**it)).count();
             assert!(passed < others.len() / 100, "{passed} pass a filter of {count}");

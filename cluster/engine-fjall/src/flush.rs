@@ -15,22 +15,22 @@ use entity::transaction::Order;
 use fjall::Keyspace;
 use itertools::Itertools;
 
-use crate::buffer::{Buffer, newest};
+use crate::buffer::{Memtable, newest};
 use crate::mark::StoredMark;
 use crate::options::{RUNS_HURRIED, RUNS_MAX};
-use crate::passing::Passing;
-use crate::shared::Shared;
-use crate::store::{PAUSE, Write, key_of, mark_of_group, mark_of_rows, write};
-use crate::visible::{Live, Sound};
+use crate::passing::ShortLivedRows;
+use crate::shared::FjallState;
+use crate::store::{PAUSE, TableWrite, key_of, mark_of_group, mark_of_rows, write};
+use crate::visible::{EngineGroup, IntactGroup};
 
 /// The unflushed data of a group.
-struct Unwritten {
+struct UnflushedGroup {
     mark: StoredMark,
     /// The newest first.
-    buffers: Vec<Arc<Buffer>>,
+    buffers: Vec<Arc<Memtable>>,
 }
 
-impl Shared {
+impl FjallState {
     /// Makes durable what was applied before. Returns up to which index each sound group is.
     pub(crate) fn flush(&self) -> Result<BTreeMap<GroupId, u64>, EngineError> {
         self.check()?;
@@ -58,9 +58,9 @@ impl Shared {
     /// there are too many tables to read.
     pub(crate) fn write(
         &self,
-        tables: &mut Passing,
+        tables: &mut ShortLivedRows,
         keyspace: &Keyspace,
-        rows: impl Iterator<Item = Write>,
+        rows: impl Iterator<Item = TableWrite>,
     ) -> Result<(), EngineError> {
         while self.store.runs() >= RUNS_MAX {
             self.check()?;
@@ -77,7 +77,10 @@ impl Shared {
     }
 
     /// Publishes a new view of the tables, atomically with a change of the groups.
-    pub(crate) fn show<T>(&self, change: impl FnOnce(&mut BTreeMap<GroupId, Live>) -> T) -> T {
+    pub(crate) fn show<T>(
+        &self,
+        change: impl FnOnce(&mut BTreeMap<GroupId, EngineGroup>) -> T,
+    ) -> T {
         let view = Arc::new(self.store.db.snapshot());
         let mut visible = self.visible_mut();
         let changed = change(&mut visible.groups);
@@ -88,15 +91,15 @@ impl Shared {
     }
 
     /// All unflushed data, in the order of the tables' keys.
-    fn unwritten(&self) -> Vec<Unwritten> {
+    fn unwritten(&self) -> Vec<UnflushedGroup> {
         let mut visible = self.visible_mut();
         let groups = visible.groups.iter_mut().filter_map(|(group, live)| match live {
-            Live::Sound(Sound { mark, durable, recent, .. }) => {
+            EngineGroup::Sound(IntactGroup { mark, durable, recent, .. }) => {
                 let buffers = recent.unwritten()?;
                 let mark = StoredMark { group: *group, mark: mark.clone(), durable: *durable };
-                Some(Unwritten { mark, buffers })
+                Some(UnflushedGroup { mark, buffers })
             }
-            Live::Damaged { .. } => None,
+            EngineGroup::Damaged { .. } => None,
         });
         groups.sorted_by_key(|it| it.mark.mark.generation).collect()
     }
@@ -104,24 +107,27 @@ impl Shared {
 
 /// Releases the flushed buffers; the flush frees them when no reader waits. Returns the durable index of each intact
 /// group.
-fn let_go(groups: &mut BTreeMap<GroupId, Live>, written: &[Unwritten]) -> BTreeMap<GroupId, u64> {
-    for Unwritten { mark, buffers } in written {
-        if let Some(Live::Sound(sound)) = groups.get_mut(&mark.group) {
+fn let_go(
+    groups: &mut BTreeMap<GroupId, EngineGroup>,
+    written: &[UnflushedGroup],
+) -> BTreeMap<GroupId, u64> {
+    for UnflushedGroup { mark, buffers } in written {
+        if let Some(EngineGroup::Sound(sound)) = groups.get_mut(&mark.group) {
             sound.durable = mark.mark.applied;
             sound.recent.written(buffers.len());
             (sound.table_gaps, sound.absent) = Default::default();
         }
     }
     let sound = groups.iter().filter_map(|(group, live)| match live {
-        Live::Sound(sound) => Some((*group, sound.durable)),
-        Live::Damaged { .. } => None,
+        EngineGroup::Sound(sound) => Some((*group, sound.durable)),
+        EngineGroup::Damaged { .. } => None,
     });
     sound.collect()
 }
 
-impl Unwritten {
+impl UnflushedGroup {
     /// The mark and the changes, in the order of keys.
-    fn rows(&self, keyspace: KeyspaceId) -> impl Iterator<Item = Write> {
+    fn rows(&self, keyspace: KeyspaceId) -> impl Iterator<Item = TableWrite> {
         let generation = self.mark.mark.generation;
         let buffers = self.buffers.iter().map(|it| &**it);
         let rows =

@@ -10,7 +10,7 @@ use crate::mark::StoredMark;
 
 /// The marks of all three keyspaces.
 #[derive(Debug, Default)]
-pub(crate) struct Marks {
+pub(crate) struct KeyspaceMarks {
     /// By group.
     pub(crate) meta: BTreeMap<GroupId, Bytes>,
     /// By generation; none if there are rows and no mark.
@@ -21,7 +21,7 @@ pub(crate) struct Marks {
 
 /// The state of a group after recovery.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) enum Found {
+pub(crate) enum RecoveredGroup {
     /// Its oldest mark, up to which it is durable.
     Sound(Mark),
     /// Why its rows cannot be trusted.
@@ -30,19 +30,19 @@ pub(crate) enum Found {
     NotBegun,
 }
 
-impl Marks {
+impl KeyspaceMarks {
     /// Every group of meta.
-    pub(crate) fn groups(&self) -> BTreeMap<GroupId, Found> {
+    pub(crate) fn groups(&self) -> BTreeMap<GroupId, RecoveredGroup> {
         self.meta.iter().map(|(group, bytes)| (*group, self.group(*group, bytes))).collect()
     }
 
     /// Every generation of which there are rows, and that none of `groups` has.
-    pub(crate) fn leftovers(&self, groups: &BTreeMap<GroupId, Found>) -> BTreeSet<u32> {
+    pub(crate) fn leftovers(&self, groups: &BTreeMap<GroupId, RecoveredGroup>) -> BTreeSet<u32> {
         let used: BTreeSet<u32> = groups
             .values()
             .filter_map(|found| match found {
-                Found::Sound(mark) => Some(mark.generation),
-                Found::Damaged(_) | Found::NotBegun => None,
+                RecoveredGroup::Sound(mark) => Some(mark.generation),
+                RecoveredGroup::Damaged(_) | RecoveredGroup::NotBegun => None,
             })
             .collect();
         let all = self.state.keys().chain(self.streams.keys());
@@ -60,7 +60,7 @@ impl Marks {
         next.or_else(|| (1..=u32::MAX).find(|it| !used.contains(it))).unwrap_or_default()
     }
 
-    fn group(&self, group: GroupId, bytes: &[u8]) -> Found {
+    fn group(&self, group: GroupId, bytes: &[u8]) -> RecoveredGroup {
         let Some(meta) = decode(group, bytes) else { return damaged("its mark is damaged") };
         let generation = meta.mark.generation;
         let mut all = vec![meta];
@@ -76,11 +76,11 @@ impl Marks {
         }
         let durable = all.iter().map(|stored| stored.durable).max().unwrap_or(0);
         if missing > 0 && durable == 0 {
-            return Found::NotBegun;
+            return RecoveredGroup::NotBegun;
         }
         match all.into_iter().min_by_key(|stored| stored.mark.applied) {
             Some(oldest) if missing == 0 && oldest.mark.applied >= durable => {
-                Found::Sound(oldest.mark)
+                RecoveredGroup::Sound(oldest.mark)
             }
             Some(_) | None => damaged("it has lost rows that were durable"),
         }
@@ -91,8 +91,8 @@ fn decode(group: GroupId, bytes: &[u8]) -> Option<StoredMark> {
     StoredMark::decode(bytes).filter(|stored| stored.group == group)
 }
 
-fn damaged(what: &str) -> Found {
-    Found::Damaged(what.to_owned())
+fn damaged(what: &str) -> RecoveredGroup {
+    RecoveredGroup::Damaged(what.to_owned())
 }
 
 /// The generations of a keyspace and their marks. Reads two rows of each.
@@ -119,8 +119,8 @@ mod tests {
         StoredMark { group, mark, durable }.encode().into()
     }
 
-    fn sound(applied: u64) -> Found {
-        Found::Sound(Mark { generation: 4, applied, detail: Bytes::new() })
+    fn sound(applied: u64) -> RecoveredGroup {
+        RecoveredGroup::Sound(Mark { generation: 4, applied, detail: Bytes::new() })
     }
 
     #[test]
@@ -134,8 +134,8 @@ mod tests {
             (mark(5, 3), mark(9, 3), mark(4, 3), sound(4)),
             (mark(5, 3), mark(9, 6), mark(9, 3), lost()),
             (mark(5, 3), None, mark(9, 3), lost()),
-            (mark(5, 0), None, mark(9, 0), Found::NotBegun),
-            (mark(5, 0), None, None, Found::NotBegun),
+            (mark(5, 0), None, mark(9, 0), RecoveredGroup::NotBegun),
+            (mark(5, 0), None, None, RecoveredGroup::NotBegun),
             (mark(5, 0), mark(5, 0), mark(9, 0), sound(5)),
             (mark(5, 0), torn(), mark(5, 0), bad()),
             (torn(), mark(5, 0), mark(5, 0), damaged("its mark is damaged")),
@@ -144,7 +144,7 @@ mod tests {
             (Some(stored(2, 4, 5, 0)), mark(5, 0), mark(5, 0), damaged("its mark is damaged")),
         ];
         for (at, (meta, state, streams, expected)) in cases.into_iter().enumerate() {
-            let marks = Marks {
+            let marks = KeyspaceMarks {
                 meta: meta.map(|mark| (1, mark)).into_iter().collect(),
                 state: BTreeMap::from([(4, state)]),
                 streams: BTreeMap::from([(4, streams)]),
@@ -169,7 +169,7 @@ mod tests {
             };
             let (meta, state, streams) = (next(), next(), next());
             let at = state.as_ref().map_or(4, |it| it.first().copied().unwrap_or(4).into());
-            let marks = Marks {
+            let marks = KeyspaceMarks {
                 meta: meta.map(|mark| (1, mark)).into_iter().collect(),
                 state: BTreeMap::from([(4, state)]),
                 streams: BTreeMap::from([(at, streams)]),
@@ -184,16 +184,16 @@ mod tests {
 
     #[test]
     fn leftovers_are_found() {
-        let marks = Marks {
+        let marks = KeyspaceMarks {
             meta: BTreeMap::from([(1, stored(1, 4, 5, 5)), (2, stored(2, 9, 5, 5))]),
             state: BTreeMap::from([(3, None), (4, Some(stored(1, 4, 5, 5)))]),
             streams: BTreeMap::from([(4, Some(stored(1, 4, 5, 5))), (7, None)]),
         };
         let groups = marks.groups();
         assert_eq!(groups[&1], sound(5));
-        assert!(matches!(groups[&2], Found::Damaged(_)));
+        assert!(matches!(groups[&2], RecoveredGroup::Damaged(_)));
         assert_eq!(marks.leftovers(&groups), BTreeSet::from([3, 7]));
         assert_eq!(marks.next_generation(), 10);
-        assert_eq!(Marks::default().next_generation(), 1);
+        assert_eq!(KeyspaceMarks::default().next_generation(), 1);
     }
 }

@@ -6,7 +6,7 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use entity::transaction::Order;
 
-use crate::buffer::Within;
+use crate::buffer::KeyBounds;
 
 /// Most gaps in one set. Bounds its memory; a scan finds an evicted gap again.
 const GAPS_MAX: usize = 1_024;
@@ -20,14 +20,14 @@ pub(crate) struct Interval {
 
 /// A set of intervals that do not touch each other: the end of each, by its start.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Gaps(BTreeMap<Vec<u8>, Vec<u8>>);
+pub(crate) struct EmptyIntervals(BTreeMap<Vec<u8>, Vec<u8>>);
 
 impl Interval {
     pub(crate) fn is_empty(&self) -> bool {
         self.from >= self.to
     }
 
-    pub(crate) fn within(&self) -> Within<'_> {
+    pub(crate) fn within(&self) -> KeyBounds<'_> {
         (Included(&self.from), Excluded(&self.to))
     }
 
@@ -55,7 +55,7 @@ fn successor(key: &[u8]) -> Vec<u8> {
     [key, &[0]].concat()
 }
 
-impl Gaps {
+impl EmptyIntervals {
     /// Adds a gap, and merges it with those that it touches.
     pub(crate) fn insert(&mut self, mut gap: Interval) {
         while let Some((from, to)) = self.last_from(&gap.to).filter(|(_, to)| **to >= gap.from) {
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn gaps_are_merged_and_skipped_in_both_orders() {
-        let mut gaps = Gaps::default();
+        let mut gaps = EmptyIntervals::default();
         for gap in [keys(1, 3), keys(5, 6), keys(7, 8), keys(6, 7), keys(12, 20)] {
             gaps.insert(gap);
         }
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn a_full_set_evicts_a_gap() {
-        let mut gaps = Gaps::default();
+        let mut gaps = EmptyIntervals::default();
         for number in 0..2 * GAPS_MAX {
             let from = number.to_be_bytes().to_vec();
             gaps.insert(Interval { to: successor(&from), from });

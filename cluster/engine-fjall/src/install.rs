@@ -11,16 +11,16 @@ use bytes::Bytes;
 use engine::keyspace::{Keyspace as KeyspaceId, keyspace_of};
 use engine::{EngineError, GroupId, Install, Mark, Row, check};
 
-use crate::keeper::Job;
+use crate::keeper::EngineJob;
 use crate::mark::StoredMark;
 use crate::options::INSTALL_BATCH_BYTES;
-use crate::shared::Shared;
+use crate::shared::FjallState;
 use crate::store::{key_of, mark_of_group, mark_of_rows};
-use crate::visible::Live;
+use crate::visible::EngineGroup;
 
 /// A new generation that is being installed.
 pub(crate) struct FjallInstall {
-    shared: Arc<Shared>,
+    shared: Arc<FjallState>,
     group: GroupId,
     generation: u32,
     /// Rows that are not written yet.
@@ -30,7 +30,7 @@ pub(crate) struct FjallInstall {
 }
 
 impl FjallInstall {
-    pub(crate) fn new(shared: &Arc<Shared>, group: GroupId) -> Self {
+    pub(crate) fn new(shared: &Arc<FjallState>, group: GroupId) -> Self {
         Self {
             shared: Arc::clone(shared),
             group,
@@ -83,11 +83,11 @@ impl Install for FjallInstall {
         let mark = mark_of_group(self.group, Some(&stored));
         self.is_visible = true;
         shared.write(&mut tables, &shared.store.meta, [mark].into_iter())?;
-        let live = Live::sound(stored.mark, applied);
+        let live = EngineGroup::sound(stored.mark, applied);
         let old = shared.show(|groups| groups.insert(self.group, live));
         drop(tables);
         if let Some(generation) = old.and_then(|live| live.generation()) {
-            shared.send_job(Job::Sweep(generation));
+            shared.send_job(EngineJob::Sweep(generation));
         }
         Ok(())
     }
@@ -96,7 +96,7 @@ impl Install for FjallInstall {
 impl Drop for FjallInstall {
     fn drop(&mut self) {
         if !self.is_visible {
-            self.shared.send_job(Job::Sweep(self.generation));
+            self.shared.send_job(EngineJob::Sweep(self.generation));
         }
     }
 }

@@ -13,14 +13,14 @@ use fjall::UserKey;
 
 use crate::fault::{failed, guarded};
 use crate::options::SWEEP_ROWS;
-use crate::shared::Shared;
+use crate::shared::FjallState;
 
 /// How long the sweep rests while the engine is busy.
 const REST: Duration = Duration::from_millis(20);
 
 /// A background job.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Job {
+pub(crate) enum EngineJob {
     /// Makes durable what is in memory.
     Flush,
     /// Removes all rows of a generation.
@@ -30,16 +30,16 @@ pub(crate) enum Job {
 }
 
 /// A generation that is being removed.
-struct Sweep {
+struct GenerationSweep {
     generation: u32,
     keyspace: KeyspaceId,
     /// The last key removed.
     last: Option<UserKey>,
 }
 
-/// Runs jobs until [`Job::Stop`] arrives.
-pub(crate) fn run(shared: &Arc<Shared>, jobs: &Receiver<Job>) {
-    let mut sweeps: VecDeque<Sweep> = VecDeque::new();
+/// Runs jobs until [`EngineJob::Stop`] arrives.
+pub(crate) fn run(shared: &Arc<FjallState>, jobs: &Receiver<EngineJob>) {
+    let mut sweeps: VecDeque<GenerationSweep> = VecDeque::new();
     let mut rest = Duration::ZERO;
     loop {
         let job = if sweeps.is_empty() {
@@ -48,15 +48,19 @@ pub(crate) fn run(shared: &Arc<Shared>, jobs: &Receiver<Job>) {
             jobs.recv_timeout(rest)
         };
         match job {
-            Ok(Job::Flush) => {
+            Ok(EngineJob::Flush) => {
                 shared.flushed_at.store(shared.options.gathered_bytes(), Ordering::Relaxed);
                 // A failure is recorded, and returned to the next writer.
                 drop(shared.flush());
             }
-            Ok(Job::Sweep(generation)) => {
-                sweeps.push_back(Sweep { generation, keyspace: KeyspaceId::State, last: None });
+            Ok(EngineJob::Sweep(generation)) => {
+                sweeps.push_back(GenerationSweep {
+                    generation,
+                    keyspace: KeyspaceId::State,
+                    last: None,
+                });
             }
-            Ok(Job::Stop) | Err(RecvTimeoutError::Disconnected) => return,
+            Ok(EngineJob::Stop) | Err(RecvTimeoutError::Disconnected) => return,
             Err(RecvTimeoutError::Timeout) => {
                 let is_busy = shared.pressure() != Pressure::None;
                 rest = if is_busy { REST } else { Duration::ZERO };
@@ -72,9 +76,9 @@ pub(crate) fn run(shared: &Arc<Shared>, jobs: &Receiver<Job>) {
     }
 }
 
-impl Sweep {
+impl GenerationSweep {
     /// Removes some rows. Returns whether there are more.
-    fn step(&mut self, shared: &Shared) -> Result<bool, EngineError> {
+    fn step(&mut self, shared: &FjallState) -> Result<bool, EngineError> {
         let keys = guarded(|| self.keys(shared)).map_err(|error| failed(&error))?;
         match (keys.last(), self.keyspace) {
             (Some(last), _) => self.last = Some(last.clone()),
@@ -87,7 +91,7 @@ impl Sweep {
     }
 
     /// The next keys of the generation.
-    fn keys(&self, shared: &Shared) -> fjall::Result<Vec<UserKey>> {
+    fn keys(&self, shared: &FjallState) -> fjall::Result<Vec<UserKey>> {
         let from = match &self.last {
             Some(last) => Excluded(last.clone()),
             None => Included(UserKey::from(self.generation.to_be_bytes())),

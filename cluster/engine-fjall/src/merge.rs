@@ -8,16 +8,17 @@ use entity::transaction::Order;
 use itertools::Itertools;
 
 /// A row, or its removal.
-pub(crate) type Change = (Bytes, Option<Bytes>);
+pub(crate) type RowOrTombstone = (Bytes, Option<Bytes>);
 
 /// Both sources, each in this order, as one. Of two with one key the `newer` is taken. An error comes
 /// as soon as it is met.
 pub(crate) fn merged(
     order: Order,
-    newer: impl Iterator<Item = fjall::Result<Change>>,
-    stored: impl Iterator<Item = fjall::Result<Change>>,
-) -> impl Iterator<Item = fjall::Result<Change>> {
-    let compare = move |one: &fjall::Result<Change>, other: &fjall::Result<Change>| {
+    newer: impl Iterator<Item = fjall::Result<RowOrTombstone>>,
+    stored: impl Iterator<Item = fjall::Result<RowOrTombstone>>,
+) -> impl Iterator<Item = fjall::Result<RowOrTombstone>> {
+    let compare = move |one: &fjall::Result<RowOrTombstone>,
+                        other: &fjall::Result<RowOrTombstone>| {
         let (Ok((one, _)), Ok((other, _))) = (one, other) else {
             return if one.is_err() { Ordering::Less } else { Ordering::Greater };
         };
@@ -30,6 +31,6 @@ pub(crate) fn merged(
 }
 
 /// The rows that are there.
-pub(crate) fn present(change: fjall::Result<Change>) -> Option<fjall::Result<Row>> {
+pub(crate) fn present(change: fjall::Result<RowOrTombstone>) -> Option<fjall::Result<Row>> {
     change.map(|(key, value)| value.map(|value| (key, value))).transpose()
 }

@@ -12,21 +12,21 @@ use fjall::compaction::filter::Factory;
 use fjall::{Database, KeyspaceCreateOptions};
 
 use crate::fault::{guarded, unopened, unopened_io};
-use crate::found::{Found, Marks, generations};
+use crate::found::{KeyspaceMarks, RecoveredGroup, generations};
 use crate::inspect;
-use crate::keeper::Job;
+use crate::keeper::EngineJob;
 use crate::options::{Options, WORKERS};
-use crate::pace::{Merges, Pace};
-use crate::passing::Passing;
-use crate::shared::{Lock, ReadLock, Shared};
-use crate::store::{NAMES, Store};
-use crate::visible::{Live, Visible};
+use crate::pace::{ThrottlingFilterFactory, WriteThrottle};
+use crate::passing::ShortLivedRows;
+use crate::shared::{FjallState, Lock, ReadLock};
+use crate::store::{NAMES, TableStore};
+use crate::visible::{EngineGroup, ReadView};
 
 /// Opens a folder, or makes it. What is yielded besides are the keeper's jobs.
 pub(crate) fn open(
     folder: &Path,
     options: Options,
-) -> Result<(Arc<Shared>, Receiver<Job>), EngineError> {
+) -> Result<(Arc<FjallState>, Receiver<EngineJob>), EngineError> {
     let is_there = folder.try_exists().map_err(|error| unopened_io(&error))?;
     if !is_there {
         create(folder, options)?;
@@ -38,7 +38,7 @@ pub(crate) fn open(
         guarded(|| store.read_all()).map_err(|error| unopened(&error))?;
         inspect::clear(folder).map_err(|error| unopened_io(&error))?;
     }
-    let passing = Passing::read(&store.state, marks.state.keys().copied());
+    let passing = ShortLivedRows::read(&store.state, marks.state.keys().copied());
     Ok(share(folder, options, store, passing, &marks))
 }
 
@@ -88,9 +88,9 @@ fn builder(folder: &Path, options: Options) -> fjall::DatabaseBuilder<Database> 
         .worker_threads(WORKERS)
 }
 
-fn database(folder: &Path, options: Options) -> fjall::Result<Store> {
-    let (pace, merging) = (Pace::default(), Arc::<Pace>::default());
-    let merges: Arc<dyn Factory> = Arc::new(Merges(Arc::clone(&merging)));
+fn database(folder: &Path, options: Options) -> fjall::Result<TableStore> {
+    let (pace, merging) = (WriteThrottle::default(), Arc::<WriteThrottle>::default());
+    let merges: Arc<dyn Factory> = Arc::new(ThrottlingFilterFactory(Arc::clone(&merging)));
     let filters = Arc::new(move |_: &str| Some(Arc::clone(&merges)));
     let db = builder(folder, options).with_compaction_filter_factories(filters).open()?;
     // A keyspace that were missing would be made, empty.
@@ -98,11 +98,11 @@ fn database(folder: &Path, options: Options) -> fjall::Result<Store> {
         return Err(fjall::Error::Unrecoverable);
     }
     let [state, streams, meta] = NAMES.map(|name| db.keyspace(name, Default::default));
-    Ok(Store { state: state?, streams: streams?, meta: meta?, db, pace, merging })
+    Ok(TableStore { state: state?, streams: streams?, meta: meta?, db, pace, merging })
 }
 
-fn marks(store: &Store) -> fjall::Result<Marks> {
-    Ok(Marks {
+fn marks(store: &TableStore) -> fjall::Result<KeyspaceMarks> {
+    Ok(KeyspaceMarks {
         meta: store.groups().collect::<fjall::Result<_>>()?,
         state: generations(&store.state)?,
         streams: generations(&store.streams)?,
@@ -112,15 +112,15 @@ fn marks(store: &Store) -> fjall::Result<Marks> {
 fn share(
     folder: &Path,
     options: Options,
-    store: Store,
-    passing: Passing,
-    marks: &Marks,
-) -> (Arc<Shared>, Receiver<Job>) {
+    store: TableStore,
+    passing: ShortLivedRows,
+    marks: &KeyspaceMarks,
+) -> (Arc<FjallState>, Receiver<EngineJob>) {
     let found = marks.groups();
     let (keeper, jobs) = channel();
     let groups = found.iter().filter_map(|(id, it)| Some((*id, live(it)?))).collect();
-    let visible = Visible { groups, view: Arc::new(store.db.snapshot()) };
-    let shared = Arc::new(Shared {
+    let visible = ReadView { groups, view: Arc::new(store.db.snapshot()) };
+    let shared = Arc::new(FjallState {
         store,
         folder: folder.to_owned(),
         options,
@@ -138,15 +138,17 @@ fn share(
         watchers: OnceLock::new(),
     });
     for generation in marks.leftovers(&found) {
-        shared.send_job(Job::Sweep(generation));
+        shared.send_job(EngineJob::Sweep(generation));
     }
     (shared, jobs)
 }
 
-fn live(found: &Found) -> Option<Live> {
+fn live(found: &RecoveredGroup) -> Option<EngineGroup> {
     match found {
-        Found::Sound(mark) => Some(Live::sound(mark.clone(), mark.applied)),
-        Found::Damaged(what) => Some(Live::Damaged { what: what.clone(), generation: None }),
-        Found::NotBegun => None,
+        RecoveredGroup::Sound(mark) => Some(EngineGroup::sound(mark.clone(), mark.applied)),
+        RecoveredGroup::Damaged(what) => {
+            Some(EngineGroup::Damaged { what: what.clone(), generation: None })
+        }
+        RecoveredGroup::NotBegun => None,
     }
 }

@@ -13,7 +13,7 @@ use fjall::compaction::filter::{
     CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
 };
 
-use crate::store::Write;
+use crate::store::TableWrite;
 
 /// Rows that are worked on between two rests: some tenths of a millisecond.
 const STEP_ROWS: usize = 400;
@@ -25,25 +25,25 @@ const ROW_BYTES: usize = 512;
 const REST: Duration = Duration::from_millis(2);
 
 /// A compaction filter that keeps all rows and pauses between them: it is the only hook into lsm-tree's merges.
-struct Resting {
-    pace: Arc<Pace>,
+struct ThrottlingFilter {
+    pace: Arc<WriteThrottle>,
     rows: usize,
 }
 
 /// Creates the throttling filter for each merge of a keyspace.
-pub(crate) struct Merges(pub(crate) Arc<Pace>);
+pub(crate) struct ThrottlingFilterFactory(pub(crate) Arc<WriteThrottle>);
 
-impl Factory for Merges {
+impl Factory for ThrottlingFilterFactory {
     fn name(&self) -> &'static str {
         "pace"
     }
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        Box::new(Resting { pace: Arc::clone(&self.0), rows: 0 })
+        Box::new(ThrottlingFilter { pace: Arc::clone(&self.0), rows: 0 })
     }
 }
 
-impl CompactionFilter for Resting {
+impl CompactionFilter for ThrottlingFilter {
     fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
         self.pace.count(&mut self.rows, item.value()?.len());
         Ok(Verdict::Keep)
@@ -52,11 +52,11 @@ impl CompactionFilter for Resting {
 
 /// Throttle of background writes, which is turned off when they fall behind.
 #[derive(Debug, Default)]
-pub(crate) struct Pace {
+pub(crate) struct WriteThrottle {
     is_hurried: AtomicBool,
 }
 
-impl Pace {
+impl WriteThrottle {
     /// Turns the throttle off or on.
     pub(crate) fn hurry(&self, is_hurried: bool) {
         self.is_hurried.store(is_hurried, Ordering::Relaxed);
@@ -72,8 +72,8 @@ impl Pace {
     /// Pauses after every few rows, unless the throttle is off.
     pub(crate) fn rest_between(
         &self,
-        rows: impl Iterator<Item = Write>,
-    ) -> impl Iterator<Item = Write> {
+        rows: impl Iterator<Item = TableWrite>,
+    ) -> impl Iterator<Item = TableWrite> {
         let mut count = 0;
         rows.inspect(move |(_, value)| {
             self.count(&mut count, value.as_ref().map_or(0, |it| it.len()));

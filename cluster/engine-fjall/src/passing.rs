@@ -13,9 +13,9 @@ use crate::fault::guarded;
 /// Stored keys of the short-lived rows that are in tables, of all generations. None if they could not be read: then
 /// every removal is written.
 #[derive(Debug)]
-pub(crate) struct Passing(Option<BTreeSet<UserKey>>);
+pub(crate) struct ShortLivedRows(Option<BTreeSet<UserKey>>);
 
-impl Passing {
+impl ShortLivedRows {
     /// Those of some generations that are there when a folder is opened.
     pub(crate) fn read(state: &Keyspace, generations: impl Iterator<Item = u32>) -> Self {
         let read = || {

@@ -21,11 +21,11 @@ const MEMORY_BYTES: u64 = 32 << 20;
 /// The rows of a folder, which may be on a read-only file system.
 pub struct ReadOnlyEngine {
     engine: FjallEngine,
-    _mirror: Mirror,
+    _mirror: MirrorFolder,
 }
 
 /// A folder that is removed with it.
-struct Mirror(PathBuf);
+struct MirrorFolder(PathBuf);
 
 impl ReadOnlyEngine {
     /// Opens a folder that no process writes to. `mirror` is made for the time, and must not exist.
@@ -35,7 +35,7 @@ impl ReadOnlyEngine {
     pub fn open(folder: &Path, mirror: PathBuf) -> Result<Self, EngineError> {
         let failed = |error| EngineError::Failed { what: format!("{}: {error}", mirror.display()) };
         DirBuilder::new().mode(0o700).create(&mirror).map_err(failed)?;
-        let mirror = Mirror(mirror);
+        let mirror = MirrorFolder(mirror);
         let fill = || {
             let folder = folder.canonicalize()?;
             fs::write(mirror.0.join("lock"), [])?;
@@ -68,7 +68,7 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     }
 }
 
-impl Drop for Mirror {
+impl Drop for MirrorFolder {
     fn drop(&mut self) {
         // What stays behind is small, and has no rows.
         fs::remove_dir_all(&self.0).ok();

@@ -9,23 +9,23 @@ use engine::Change as Applied;
 use engine::keyspace::{Keyspace as KeyspaceId, Span};
 use entity::transaction::Order;
 
-use crate::buffer::{Buffer, Within, newest};
+use crate::buffer::{KeyBounds, Memtable, newest};
 use crate::filter::KeyHash;
 use crate::gaps::Interval;
-use crate::merge::Change;
+use crate::merge::RowOrTombstone;
 use crate::options::BUFFER_BYTES_MAX;
 
 /// The unflushed changes of a group. All other rows are read from the tables.
 #[derive(Debug, Default)]
-pub(crate) struct Recent {
+pub(crate) struct UnflushedChanges {
     /// Buffers that take nothing more, the newest first.
-    full: Vec<Arc<Buffer>>,
-    filling: Box<Buffer>,
+    full: Vec<Arc<Memtable>>,
+    filling: Box<Memtable>,
     /// Whether the mark is newer than the stored one.
     is_marked: bool,
 }
 
-impl Recent {
+impl UnflushedChanges {
     pub(crate) fn gather(&mut self, changes: Vec<Applied>) {
         self.is_marked = true;
         self.filling.gather(changes);
@@ -40,7 +40,7 @@ impl Recent {
     }
 
     /// Seals the current buffer, and returns all buffers, the newest first.
-    pub(crate) fn seal(&mut self) -> &[Arc<Buffer>] {
+    pub(crate) fn seal(&mut self) -> &[Arc<Memtable>] {
         if self.filling.bytes() > 0 {
             self.full.insert(0, take(&mut *self.filling).seal());
         }
@@ -48,7 +48,7 @@ impl Recent {
     }
 
     /// Seals and returns all buffers, the newest first, if any change or the mark is unflushed.
-    pub(crate) fn unwritten(&mut self) -> Option<Vec<Arc<Buffer>>> {
+    pub(crate) fn unwritten(&mut self) -> Option<Vec<Arc<Memtable>>> {
         take(&mut self.is_marked).then(|| self.seal().to_vec())
     }
 
@@ -57,12 +57,12 @@ impl Recent {
         self.full.truncate(self.full.len().saturating_sub(count));
     }
 
-    fn buffers(&self) -> impl Iterator<Item = &Buffer> {
+    fn buffers(&self) -> impl Iterator<Item = &Memtable> {
         once(&*self.filling).chain(self.full.iter().map(|it| &**it))
     }
 
     /// The change of a row, if there is one.
-    pub(crate) fn get(&self, key: &[u8]) -> Option<Change> {
+    pub(crate) fn get(&self, key: &[u8]) -> Option<RowOrTombstone> {
         let hash = KeyHash::of(key);
         let row = self.buffers().filter(|it| it.may_have(hash)).find_map(|it| it.get(key))?;
         Some((Bytes::copy_from_slice(key), row.as_ref().map(copied)))
@@ -72,7 +72,7 @@ impl Recent {
     pub(crate) fn changes<'a>(
         &'a self,
         keyspaces: &'static [KeyspaceId],
-        within: Within<'_>,
+        within: KeyBounds<'_>,
         order: Order,
     ) -> impl Iterator<Item = (&'a Bytes, Option<&'a Bytes>)> {
         newest(self.buffers(), keyspaces, within, order)
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn buffers_are_read_as_if_they_were_one() {
-        let (mut recent, mut expected) = (Recent::default(), BTreeMap::new());
+        let (mut recent, mut expected) = (UnflushedChanges::default(), BTreeMap::new());
         let mut random = 7_u64;
         let mut next = |below: u64| {
             random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -136,7 +136,7 @@ mod tests {
             let order = if next(2) == 0 { Order::Up } else { Order::Down };
             let keys = Interval { from: from.clone(), to: to.clone() };
             let within = expected.range(Bytes::from(from)..Bytes::from(to));
-            let mut all: Vec<Change> =
+            let mut all: Vec<RowOrTombstone> =
                 within.map(|(key, row)| (key.clone(), row.clone())).collect();
             if order == Order::Down {
                 all.reverse();

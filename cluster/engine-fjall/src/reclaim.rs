@@ -17,8 +17,8 @@ use lsm_tree::{InternalValue, KeyRange, Table, TableId};
 
 use crate::compactor::watermark;
 use crate::options::TABLE_BYTES;
-use crate::shared::Shared;
-use crate::store::{Write, try_write};
+use crate::shared::FjallState;
+use crate::store::{TableWrite, try_write};
 
 /// Tables are replaced if at least one in so many of their bytes is freed: usually, and on a full disk.
 const GAIN_DIVISOR: u64 = 2;
@@ -49,7 +49,7 @@ pub(crate) struct Reclaimer {
 
 /// What a step has done.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Step {
+pub(crate) enum ReclaimStep {
     /// It has replaced tables.
     Replaced,
     /// It has read tables.
@@ -69,14 +69,18 @@ struct Overlap {
 impl Reclaimer {
     /// Replaces one table with many tombstones in its range, or else counts the tombstones of one. Only the thread that
     /// merges may call it.
-    pub(crate) fn step(&mut self, shared: &Shared, keyspace: &Keyspace) -> fjall::Result<Step> {
+    pub(crate) fn step(
+        &mut self,
+        shared: &FjallState,
+        keyspace: &Keyspace,
+    ) -> fjall::Result<ReclaimStep> {
         let (is_full, version) =
             (shared.is_disk_full.load(Relaxed), keyspace.tree.current_version());
         if std::mem::replace(&mut self.was_full, is_full) != is_full {
             (self.declined, self.finished) = Default::default();
         }
         if self.finished == Some(version.id()) {
-            return Ok(Step::Idle);
+            return Ok(ReclaimStep::Idle);
         }
         let tables: Vec<_> = version.iter_tables().collect();
         let ids: BTreeSet<_> = tables.iter().map(|it| it.id()).collect();
@@ -86,12 +90,15 @@ impl Reclaimer {
         if let Some((table, count)) = self.candidate(&tables, divisor) {
             let mut step =
                 Overlap::of(keyspace, range(table)).reclaim(shared, keyspace, table, divisor)?;
-            if step == Step::Examined && is_full && version.l0().list_ids().contains(&table.id()) {
+            if step == ReclaimStep::Examined
+                && is_full
+                && version.l0().list_ids().contains(&table.id())
+            {
                 step = merge_first_level(shared, keyspace)?;
             }
-            if step == Step::Examined {
+            if step == ReclaimStep::Examined {
                 self.declined.insert(table.id(), count);
-            } else if step == Step::Replaced {
+            } else if step == ReclaimStep::Replaced {
                 for other in
                     tables.iter().filter(|it| range(it).overlaps_with_key_range(range(table)))
                 {
@@ -107,12 +114,12 @@ impl Reclaimer {
         };
         let Some(at) = tables.iter().position(|it| !is_counted(it)) else {
             self.finished = Some(version.id());
-            return Ok(Step::Idle);
+            return Ok(ReclaimStep::Idle);
         };
         // Damage is left to the reads that need the rows: they give up one group, and not the whole engine.
         let counts = count_tombstones(shared, tables[at], &tables[at + 1..]).unwrap_or_default();
         self.tombstones.insert(tables[at].id(), counts);
-        Ok(Step::Examined)
+        Ok(ReclaimStep::Examined)
     }
 
     /// The oldest table whose tombstones could free enough if each removed a whole block, and their number. A table that
@@ -133,7 +140,7 @@ impl Reclaimer {
 }
 
 fn count_tombstones(
-    shared: &Shared,
+    shared: &FjallState,
     table: &Table,
     older: &[&Table],
 ) -> lsm_tree::Result<BTreeMap<TableId, u64>> {
@@ -156,24 +163,24 @@ fn count_tombstones(
 }
 
 /// Merges a part of the newest tables before there are enough of them. Their key ranges are too wide to be replaced.
-fn merge_first_level(shared: &Shared, keyspace: &Keyspace) -> fjall::Result<Step> {
+fn merge_first_level(shared: &FjallState, keyspace: &Keyspace) -> fjall::Result<ReclaimStep> {
     let before = keyspace.tree.current_version();
     if !has_room(shared, before.l0().size()) {
-        return Ok(Step::Examined);
+        return Ok(ReclaimStep::Examined);
     }
     // The threshold also scales the sizes of levels. The first ratio makes up for that.
     let strategy = Leveled::default().with_table_target_size(TABLE_BYTES);
     let strategy = strategy.with_l0_threshold(1).with_level_ratio_policy(vec![40.0, 10.0]);
     keyspace.tree.compact(Arc::new(strategy), watermark(shared))?;
     Ok(if keyspace.tree.current_version().id() == before.id() {
-        Step::Examined
+        ReclaimStep::Examined
     } else {
-        Step::Replaced
+        ReclaimStep::Replaced
     })
 }
 
 /// Whether tables of about this size can be written. The engine fails if a write does not fit.
-fn has_room(shared: &Shared, bytes: u64) -> bool {
+fn has_room(shared: &FjallState, bytes: u64) -> bool {
     shared.free_bytes().is_ok_and(|free| free > 2 * bytes + TABLE_BYTES)
 }
 
@@ -192,24 +199,24 @@ impl Overlap {
     /// Replaces the tables within the range of `table`, if enough is gained.
     fn reclaim(
         &self,
-        shared: &Shared,
+        shared: &FjallState,
         keyspace: &Keyspace,
         table: &Table,
         divisor: u64,
-    ) -> fjall::Result<Step> {
+    ) -> fjall::Result<ReclaimStep> {
         let bytes: u64 = self.inner().map(|(_, it)| it.metadata.file_size).sum();
         // As when tombstones are counted, damage is left to reads.
         if bytes > RANGE_FACTOR_MAX * table.metadata.file_size
             || !self.is_worthwhile(shared, divisor).unwrap_or(false)
         {
-            return Ok(Step::Examined);
+            return Ok(ReclaimStep::Examined);
         }
-        let Some(_writing) = shared.try_tables() else { return Ok(Step::Postponed) };
+        let Some(_writing) = shared.try_tables() else { return Ok(ReclaimStep::Postponed) };
         // A flush may have come meanwhile.
         Self::of(keyspace, &self.range).replace(keyspace)
     }
 
-    fn is_worthwhile(&self, shared: &Shared, divisor: u64) -> lsm_tree::Result<bool> {
+    fn is_worthwhile(&self, shared: &FjallState, divisor: u64) -> lsm_tree::Result<bool> {
         let (mut all, mut kept, mut rows) = (0, 0, 0);
         for row in self.rows()? {
             let (row, is_needed) = row?;
@@ -225,7 +232,7 @@ impl Overlap {
     }
 
     /// Writes the needed rows as a new table, and drops the tables within the range. No other may be written meanwhile.
-    fn replace(&self, keyspace: &Keyspace) -> fjall::Result<Step> {
+    fn replace(&self, keyspace: &Keyspace) -> fjall::Result<ReclaimStep> {
         let needed = |(row, is_needed): (InternalValue, bool)| {
             let is_there = !row.is_tombstone();
             is_needed.then(|| (row.key.user_key, is_there.then_some(row.value)))
@@ -234,16 +241,16 @@ impl Overlap {
         if rows.peek().is_some() {
             // With the next key, as it is now, the new table reaches beyond the range and is not dropped.
             let next = UserKey::from([&self.range.max()[..], &[0]].concat());
-            let beyond: Write = (next.clone(), keyspace.get(&next)?);
+            let beyond: TableWrite = (next.clone(), keyspace.get(&next)?);
             try_write(keyspace, rows.chain([Ok(beyond)]))?;
         }
         let ids = |it: &Self| it.inner().map(|(_, table)| table.id()).collect::<BTreeSet<_>>();
         if ids(&Self::of(keyspace, &self.range)) != ids(self) {
             // The rows have filled several tables, of which only the last reaches beyond the range.
-            return Ok(Step::Examined);
+            return Ok(ReclaimStep::Examined);
         }
         keyspace.tree.drop_range::<&[u8], _>(&self.range.min()[..]..=&self.range.max()[..])?;
-        Ok(Step::Replaced)
+        Ok(ReclaimStep::Replaced)
     }
 
     /// All rows and tombstones of the inner tables in the order of keys, each with whether a read needs it once those
@@ -387,7 +394,10 @@ mod tests {
             let Some(table) = version.iter_tables().nth(below(version.table_count().max(1))) else {
                 continue;
             };
-            assert_eq!(Overlap::of(state, range(table)).replace(state).unwrap(), Step::Replaced);
+            assert_eq!(
+                Overlap::of(state, range(table)).replace(state).unwrap(),
+                ReclaimStep::Replaced
+            );
             assert!(state.tree.current_version().iter_tables().all(|it| it.id() != table.id()));
             for (key, value) in &model {
                 assert_eq!(state.get(key).unwrap(), *value, "{key:?} in round {round}");

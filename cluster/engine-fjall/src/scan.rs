@@ -21,12 +21,12 @@ use entity::transaction::{Order, Range};
 use fjall::Snapshot;
 
 use crate::fault::guarded;
-use crate::gaps::{Gaps, Interval};
-use crate::merge::{Change, merged};
+use crate::gaps::{EmptyIntervals, Interval};
+use crate::merge::{RowOrTombstone, merged};
 use crate::recent::copied;
-use crate::shared::Shared;
-use crate::store::{Generation, Part, Store, Stored};
-use crate::visible::{Live, Seen, Sound};
+use crate::shared::FjallState;
+use crate::store::{Generation, GenerationRange, TableRowIter, TableStore};
+use crate::visible::{EngineGroup, GroupReadView, IntactGroup};
 
 /// Fewest buffered removals in a row that are worth a gap: passing them costs as much as one more seek.
 const REMOVALS_MIN: usize = 16;
@@ -35,7 +35,7 @@ const REMOVALS_MIN: usize = 16;
 const STEP_MIN: Duration = Duration::from_micros(200);
 
 /// What a scan takes from memory, under one lock.
-struct Plan {
+struct ScanPlan {
     keyspaces: &'static [KeyspaceId],
     order: Order,
     /// The start of the range, as far as it was planned.
@@ -45,19 +45,19 @@ struct Plan {
     /// Its parts outside of gaps.
     parts: Vec<Interval>,
     /// The buffered changes in them.
-    newer: Vec<Change>,
-    table_gaps: Arc<Gaps>,
+    newer: Vec<RowOrTombstone>,
+    table_gaps: Arc<EmptyIntervals>,
 }
 
 /// What a scan has found.
 #[derive(Default)]
-struct Found {
+struct RangeScanResult {
     rows: Vec<Row>,
     gaps: Vec<Interval>,
     table_gaps: Vec<Interval>,
 }
 
-impl Shared {
+impl FjallState {
     /// The rows of a range that is not empty.
     pub(crate) fn scan(&self, group: GroupId, range: &Range) -> Result<Vec<Row>, EngineError> {
         let limit = range.limit.min(SCAN_ROWS_MAX);
@@ -65,7 +65,9 @@ impl Shared {
         let mut steps = 2 * limit + 4 * REMOVALS_MIN;
         loop {
             let seen = self.view(group, |sound| sound.plan(range, steps))?;
-            let Some(Seen { mark, newer: plan, older }) = seen else { return Ok(Vec::new()) };
+            let Some(GroupReadView { mark, newer: plan, older }) = seen else {
+                return Ok(Vec::new());
+            };
             let (of, is_cut) = (Generation { view: &older, number: mark.generation }, plan.is_cut);
             let found = guarded(|| plan.read(&self.store, of, limit));
             let found = found.map_err(|error| self.damage(group, mark.generation, &error))?;
@@ -79,14 +81,14 @@ impl Shared {
     }
 
     /// Notes the gaps that were found in a view, and returns the rows.
-    fn note(&self, group: GroupId, view: &Arc<Snapshot>, found: Found) -> Vec<Row> {
+    fn note(&self, group: GroupId, view: &Arc<Snapshot>, found: RangeScanResult) -> Vec<Row> {
         if found.gaps.is_empty() && found.table_gaps.is_empty() {
             return found.rows;
         }
         let mut visible = self.visible_mut();
         // While the view is the same, all that was put since the scan began is still in memory.
         if Arc::ptr_eq(&visible.view, view)
-            && let Some(Live::Sound(sound)) = visible.groups.get_mut(&group)
+            && let Some(EngineGroup::Sound(sound)) = visible.groups.get_mut(&group)
         {
             for gap in found.gaps {
                 let has_row = |it: Interval| sound.recent.all_in(&it).any(|(_, row)| row.is_some());
@@ -102,7 +104,7 @@ impl Shared {
     }
 }
 
-impl Sound {
+impl IntactGroup {
     /// Takes the rows that are about to be put out of their gaps. What is left of a gap stays if it is worth it.
     pub(crate) fn split_gaps(&mut self, changes: &[Applied]) {
         for change in changes.iter().filter(|it| it.value.is_some()) {
@@ -115,11 +117,11 @@ impl Sound {
     }
 
     /// Plans the start of a scan: until the buffered rows fill it, or for `steps` changes.
-    fn plan(&self, range: &Range, steps: usize) -> Plan {
+    fn plan(&self, range: &Range, steps: usize) -> ScanPlan {
         let (keyspaces, order) = (span_of(range).keyspaces(), range.order);
         let keys = Interval { from: range.from.clone(), to: range.to.clone() };
         let (parts, newer, table_gaps) = (Vec::new(), Vec::new(), Arc::clone(&self.table_gaps));
-        let mut plan = Plan { keyspaces, order, keys, is_cut: false, parts, newer, table_gaps };
+        let mut plan = ScanPlan { keyspaces, order, keys, is_cut: false, parts, newer, table_gaps };
         let mut rows = 0;
         for part in self.gaps.around(plan.keys.clone(), order) {
             if plan.parts.len() == steps {
@@ -128,14 +130,14 @@ impl Sound {
                     Order::Up => plan.keys.to.clone_from(&last.to),
                     Order::Down => plan.keys.from.clone_from(&last.from),
                 }
-                return Plan { is_cut: true, ..plan };
+                return ScanPlan { is_cut: true, ..plan };
             }
             for (key, row) in self.recent.changes(keyspaces, part.within(), order) {
                 plan.newer.push((copied(key), row.map(copied)));
                 rows += usize::from(row.is_some());
                 if rows >= range.limit || plan.newer.len() == steps {
                     plan.parts.push(part.through(order, key));
-                    return Plan { keys: plan.keys.through(order, key), is_cut: true, ..plan };
+                    return ScanPlan { keys: plan.keys.through(order, key), is_cut: true, ..plan };
                 }
             }
             plan.parts.push(part);
@@ -144,16 +146,23 @@ impl Sound {
     }
 }
 
-impl Plan {
-    fn read(self, store: &Store, of: Generation<'_>, limit: usize) -> fjall::Result<Found> {
+impl ScanPlan {
+    fn read(
+        self,
+        store: &TableStore,
+        of: Generation<'_>,
+        limit: usize,
+    ) -> fjall::Result<RangeScanResult> {
         let Self { keyspaces, order, keys, parts, newer, table_gaps, .. } = self;
-        let read = |it: &Interval| store.stored(of, Part { keyspaces, within: it.within(), order });
+        let read = |it: &Interval| {
+            store.stored(of, GenerationRange { keyspaces, within: it.within(), order })
+        };
         let slow = RefCell::new(Vec::new());
         let parts = parts.into_iter().flat_map(|it| table_gaps.around(it, order));
         let stored = parts.flat_map(|it| timed(read(&it), it, order, &slow));
         let mut changes = merged(order, newer.into_iter().map(Ok), stored);
 
-        let (mut found, mut removals) = (Found::default(), 0);
+        let (mut found, mut removals) = (RangeScanResult::default(), 0);
         while found.rows.len() < limit {
             let row = match changes.next().transpose()? {
                 Some((key, Some(row))) => Some((key, row)),
@@ -184,11 +193,11 @@ impl Plan {
 
 /// The rows of an interval. What it takes long to pass between two of them is added to `slow`.
 fn timed(
-    mut rows: Stored,
+    mut rows: TableRowIter,
     keys: Interval,
     order: Order,
     slow: &RefCell<Vec<Interval>>,
-) -> impl Iterator<Item = fjall::Result<Change>> {
+) -> impl Iterator<Item = fjall::Result<RowOrTombstone>> {
     let mut passed = None::<Vec<u8>>;
     let step = move || {
         let began = now();
@@ -278,7 +287,7 @@ mod tests {
             assert_eq!(self.engine.scan(1, range).unwrap(), expected, "{range:?}");
         }
 
-        fn plan(&self, range: &Range) -> Plan {
+        fn plan(&self, range: &Range) -> ScanPlan {
             self.engine.shared.view(1, |it| it.plan(range, usize::MAX)).unwrap().unwrap().newer
         }
     }
@@ -306,7 +315,7 @@ mod tests {
             }
             let all = range(0, 30_000, Order::Down, 5);
             model.scan(&all);
-            let Plan { keys, table_gaps, .. } = model.plan(&all);
+            let ScanPlan { keys, table_gaps, .. } = model.plan(&all);
             assert_eq!(table_gaps.around(keys, Order::Up).count(), 0);
             model.set(7..8, Some(b"new"));
             model.scan(&all);

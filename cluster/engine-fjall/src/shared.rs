@@ -10,14 +10,14 @@ use engine::{EngineError, GroupId, Pressure};
 
 use crate::fault::unreadable_rows;
 use crate::inspect::suspect;
-use crate::keeper::Job;
+use crate::keeper::EngineJob;
 use crate::options::{
     Options, RUNS_MAX, RUNS_RISING, SPACE_CHECKED_BYTES, WAITING_HURRIED, WAITING_MAX,
     WAITING_RISING,
 };
-use crate::passing::Passing;
-use crate::store::{PAUSE, Store};
-use crate::visible::{Live, Seen, Sound, Visible};
+use crate::passing::ShortLivedRows;
+use crate::store::{PAUSE, TableStore};
+use crate::visible::{EngineGroup, GroupReadView, IntactGroup, ReadView};
 
 #[expect(clippy::disallowed_types, reason = "an engine is shared by threads")]
 pub(crate) type Lock<T> = std::sync::Mutex<T>;
@@ -25,19 +25,19 @@ pub(crate) type Lock<T> = std::sync::Mutex<T>;
 #[expect(clippy::disallowed_types, reason = "an engine is shared by threads")]
 pub(crate) type ReadLock<T> = std::sync::RwLock<T>;
 
-pub(crate) struct Shared {
-    pub(crate) store: Store,
+pub(crate) struct FjallState {
+    pub(crate) store: TableStore,
     pub(crate) folder: PathBuf,
     pub(crate) options: Options,
     /// The current read view.
-    pub(crate) visible: ReadLock<Visible>,
-    pub(crate) space: Lock<Space>,
+    pub(crate) visible: ReadLock<ReadView>,
+    pub(crate) space: Lock<DiskFullness>,
     /// Held while tables are written. Guards the set of short-lived rows in them.
-    pub(crate) tables: Lock<Passing>,
+    pub(crate) tables: Lock<ShortLivedRows>,
     pub(crate) next_generation: AtomicU32,
     /// The fatal error that has stopped the engine.
     pub(crate) failure: OnceLock<String>,
-    pub(crate) keeper: Sender<Job>,
+    pub(crate) keeper: Sender<EngineJob>,
     /// Whether a flush has been requested from the keeper.
     pub(crate) is_flushing: AtomicBool,
     /// At how many bytes in memory the keeper flushes next.
@@ -54,13 +54,13 @@ pub(crate) struct Shared {
 
 /// How full the disk is.
 #[derive(Default)]
-pub(crate) struct Space {
+pub(crate) struct DiskFullness {
     is_full: bool,
     /// Bytes that may be written until it is looked up again.
     credit_bytes: u64,
 }
 
-impl Shared {
+impl FjallState {
     /// Fails if the engine has stopped.
     pub(crate) fn check(&self) -> Result<(), EngineError> {
         match self.failure.get() {
@@ -111,7 +111,7 @@ impl Shared {
             if bytes >= self.flushed_at.load(Ordering::Relaxed)
                 && !self.is_flushing.swap(true, Ordering::Relaxed)
             {
-                self.send_job(Job::Flush);
+                self.send_job(EngineJob::Flush);
             }
             if self.eighths(bytes) < WAITING_MAX {
                 return Ok(());
@@ -129,7 +129,7 @@ impl Shared {
             && let Some(live) = self.visible_mut().groups.get_mut(&group)
             && live.generation() == Some(from)
         {
-            *live = Live::Damaged { what: what.clone(), generation: Some(from) };
+            *live = EngineGroup::Damaged { what: what.clone(), generation: Some(from) };
         }
         error
     }
@@ -152,13 +152,13 @@ impl Shared {
     pub(crate) fn view<T>(
         &self,
         group: GroupId,
-        gather: impl FnOnce(&Sound) -> T,
-    ) -> Result<Option<Seen<T>>, EngineError> {
+        gather: impl FnOnce(&IntactGroup) -> T,
+    ) -> Result<Option<GroupReadView<T>>, EngineError> {
         self.check()?;
         let visible = self.visible();
         let Some(sound) = visible.sound(group)? else { return Ok(None) };
         let (mark, newer) = (sound.mark.clone(), gather(sound));
-        Ok(Some(Seen { mark, newer, older: Arc::clone(&visible.view) }))
+        Ok(Some(GroupReadView { mark, newer, older: Arc::clone(&visible.view) }))
     }
 
     /// How many eighths of what is flushed at once.
@@ -195,25 +195,25 @@ impl Shared {
         self.watchers.get().into_iter().flatten().for_each(Thread::unpark);
     }
 
-    pub(crate) fn send_job(&self, job: Job) {
+    pub(crate) fn send_job(&self, job: EngineJob) {
         // A keeper that is gone belongs to an engine that is gone: the next open does its work.
         self.keeper.send(job).unwrap_or_default();
     }
 
-    pub(crate) fn tables(&self) -> MutexGuard<'_, Passing> {
+    pub(crate) fn tables(&self) -> MutexGuard<'_, ShortLivedRows> {
         self.tables.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// For the compactor, which must not wait for a flush: that may be waiting for a merge. None after a failure too.
-    pub(crate) fn try_tables(&self) -> Option<MutexGuard<'_, Passing>> {
+    pub(crate) fn try_tables(&self) -> Option<MutexGuard<'_, ShortLivedRows>> {
         self.tables.try_lock().ok().filter(|_| self.check().is_ok())
     }
 
-    pub(crate) fn visible(&self) -> RwLockReadGuard<'_, Visible> {
+    pub(crate) fn visible(&self) -> RwLockReadGuard<'_, ReadView> {
         self.visible.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn visible_mut(&self) -> RwLockWriteGuard<'_, Visible> {
+    pub(crate) fn visible_mut(&self) -> RwLockWriteGuard<'_, ReadView> {
         self.visible.write().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -9,20 +9,20 @@ use engine::limits::CHUNK_BYTES_MAX;
 use engine::{EngineError, GroupId, Mark, Row, Snapshot};
 use entity::transaction::Order;
 
-use crate::buffer::{Buffer, newest};
+use crate::buffer::{Memtable, newest};
 use crate::fault::guarded;
 use crate::recent::copied;
-use crate::shared::Shared;
-use crate::store::{Generation, Part};
-use crate::visible::Live;
+use crate::shared::FjallState;
+use crate::store::{Generation, GenerationRange};
+use crate::visible::EngineGroup;
 
 /// The rows of a group as they were when it was made.
 struct FjallSnapshot {
-    shared: Arc<Shared>,
+    shared: Arc<FjallState>,
     group: GroupId,
     mark: Mark,
     /// The unflushed buffers, the newest first.
-    newer: Vec<Arc<Buffer>>,
+    newer: Vec<Arc<Memtable>>,
     older: Arc<fjall::Snapshot>,
     /// The last key that was yielded.
     last: Bytes,
@@ -30,15 +30,15 @@ struct FjallSnapshot {
 
 /// A view of a group that is there or not.
 pub(crate) fn snapshot(
-    shared: &Arc<Shared>,
+    shared: &Arc<FjallState>,
     group: GroupId,
 ) -> Result<Box<dyn Snapshot>, EngineError> {
     shared.check()?;
     let mut visible = shared.visible_mut();
     visible.sound(group)?;
     let older = Arc::clone(&visible.view);
-    let Some(Live::Sound(sound)) = visible.groups.get_mut(&group) else {
-        return Ok(Box::new(Nothing(Mark::default())));
+    let Some(EngineGroup::Sound(sound)) = visible.groups.get_mut(&group) else {
+        return Ok(Box::new(EmptySnapshot(Mark::default())));
     };
     let (mark, newer) = (sound.mark.clone(), sound.recent.seal().to_vec());
     let (shared, last) = (Arc::clone(shared), Bytes::new());
@@ -68,7 +68,7 @@ impl FjallSnapshot {
         let newer = newest(self.newer.iter().map(|it| &**it), keyspaces, within, Order::Up);
         let newer = newer.map(|(key, row)| (copied(key), row.map(copied)));
         let older = Generation { view: &self.older, number: self.mark.generation };
-        let part = Part { keyspaces, within, order: Order::Up };
+        let part = GenerationRange { keyspaces, within, order: Order::Up };
         let mut bytes = 0;
         let mut chunk = Vec::new();
         for row in self.shared.store.rows(older, part, newer) {
@@ -84,9 +84,9 @@ impl FjallSnapshot {
 }
 
 /// The snapshot of a group that does not exist.
-struct Nothing(Mark);
+struct EmptySnapshot(Mark);
 
-impl Snapshot for Nothing {
+impl Snapshot for EmptySnapshot {
     fn mark(&self) -> &Mark {
         &self.0
     }

@@ -16,11 +16,11 @@ use fjall::{
     AbstractTree, Database, Keyspace, PersistMode, Readable, Snapshot, UserKey, UserValue,
 };
 
-use crate::buffer::Within;
+use crate::buffer::KeyBounds;
 use crate::fault::{failed, guarded};
 use crate::mark::StoredMark;
-use crate::merge::{Change, merged, present};
-use crate::pace::Pace;
+use crate::merge::{RowOrTombstone, merged, present};
+use crate::pace::WriteThrottle;
 
 /// Poll interval while waiting for background work.
 pub(crate) const PAUSE: Duration = Duration::from_millis(1);
@@ -29,15 +29,15 @@ pub(crate) const PAUSE: Duration = Duration::from_millis(1);
 pub(crate) const NAMES: [&str; 3] = ["state", "streams", "meta"];
 
 /// A database with its keyspaces.
-pub(crate) struct Store {
+pub(crate) struct TableStore {
     pub(crate) state: Keyspace,
     pub(crate) streams: Keyspace,
     pub(crate) meta: Keyspace,
     pub(crate) db: Database,
     /// Throttles flushes.
-    pub(crate) pace: Pace,
+    pub(crate) pace: WriteThrottle,
     /// Throttles merges.
-    pub(crate) merging: Arc<Pace>,
+    pub(crate) merging: Arc<WriteThrottle>,
 }
 
 /// The rows of one generation of a group, as a view shows them.
@@ -49,29 +49,29 @@ pub(crate) struct Generation<'a> {
 
 /// What is read of a generation, and in which order.
 #[derive(Clone, Copy)]
-pub(crate) struct Part<'a> {
+pub(crate) struct GenerationRange<'a> {
     pub(crate) keyspaces: &'static [KeyspaceId],
-    pub(crate) within: Within<'a>,
+    pub(crate) within: KeyBounds<'a>,
     pub(crate) order: Order,
 }
 
 /// Rows as tables yield them.
-pub(crate) type Stored = Box<dyn Iterator<Item = fjall::Result<Change>>>;
+pub(crate) type TableRowIter = Box<dyn Iterator<Item = fjall::Result<RowOrTombstone>>>;
 
 /// A row to write to a table, or its removal.
-pub(crate) type Write = (UserKey, Option<UserValue>);
+pub(crate) type TableWrite = (UserKey, Option<UserValue>);
 
 /// A group's mark in a keyspace of rows, where it sorts before the rows of its generation.
-pub(crate) fn mark_of_rows(stored: &StoredMark) -> Write {
+pub(crate) fn mark_of_rows(stored: &StoredMark) -> TableWrite {
     (stored.mark.generation.to_be_bytes().into(), Some(stored.encode().into()))
 }
 
 /// A group's mark in the keyspace of groups, or its removal.
-pub(crate) fn mark_of_group(group: GroupId, stored: Option<&StoredMark>) -> Write {
+pub(crate) fn mark_of_group(group: GroupId, stored: Option<&StoredMark>) -> TableWrite {
     (group.to_be_bytes().into(), stored.map(|it| it.encode().into()))
 }
 
-impl Store {
+impl TableStore {
     pub(crate) fn keyspace(&self, keyspace: KeyspaceId) -> &Keyspace {
         match keyspace {
             KeyspaceId::State => &self.state,
@@ -97,16 +97,16 @@ impl Store {
     pub(crate) fn rows(
         &self,
         of: Generation<'_>,
-        part: Part<'_>,
-        newer: impl Iterator<Item = Change>,
+        part: GenerationRange<'_>,
+        newer: impl Iterator<Item = RowOrTombstone>,
     ) -> impl Iterator<Item = fjall::Result<Row>> {
         merged(part.order, newer.map(Ok), self.stored(of, part)).filter_map(present)
     }
 
     /// The rows of a part of a generation that are in tables.
-    pub(crate) fn stored(&self, of: Generation<'_>, part: Part<'_>) -> Stored {
-        let Part { keyspaces, within, order } = part;
-        let stored = |keyspace: &KeyspaceId| -> Stored {
+    pub(crate) fn stored(&self, of: Generation<'_>, part: GenerationRange<'_>) -> TableRowIter {
+        let GenerationRange { keyspaces, within, order } = part;
+        let stored = |keyspace: &KeyspaceId| -> TableRowIter {
             let rows = of.view.range(self.keyspace(*keyspace), between(of.number, within));
             match order {
                 Order::Up => Box::new(rows.map(row)),
@@ -138,7 +138,7 @@ impl Store {
 /// not show them.
 pub(crate) fn write(
     keyspace: &Keyspace,
-    rows: impl Iterator<Item = Write>,
+    rows: impl Iterator<Item = TableWrite>,
 ) -> Result<(), EngineError> {
     guarded(|| try_write(keyspace, rows.map(Ok))).map_err(|error| failed(&error))
 }
@@ -146,7 +146,7 @@ pub(crate) fn write(
 /// As [`write`], for rows that are read meanwhile. If that fails, none is written.
 pub(crate) fn try_write(
     keyspace: &Keyspace,
-    rows: impl Iterator<Item = fjall::Result<Write>>,
+    rows: impl Iterator<Item = fjall::Result<TableWrite>>,
 ) -> fjall::Result<()> {
     let mut rows = rows.peekable();
     if rows.peek().is_none() {
@@ -171,14 +171,14 @@ pub(crate) fn key_of(generation: u32, key: &[u8]) -> Vec<u8> {
 }
 
 /// A row as it was put.
-fn row(guard: fjall::Guard) -> fjall::Result<Change> {
+fn row(guard: fjall::Guard) -> fjall::Result<RowOrTombstone> {
     let (key, value) = guard.into_inner()?;
     let key = Bytes::copy_from_slice(key.get(4..).unwrap_or_default());
     Ok((key, Some(Bytes::copy_from_slice(&value))))
 }
 
 /// The keys that rows within a part of a generation have.
-fn between(generation: u32, (from, to): Within<'_>) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
+fn between(generation: u32, (from, to): KeyBounds<'_>) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
     let key = |key: &[u8]| key_of(generation, key);
     // The mark stands where an empty key would.
     let from = match from.map(key) {

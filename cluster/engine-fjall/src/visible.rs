@@ -6,19 +6,19 @@ use std::sync::Arc;
 use engine::{EngineError, GroupId, Mark, State};
 use fjall::Snapshot;
 
-use crate::gaps::Gaps;
-use crate::recent::Recent;
+use crate::gaps::EmptyIntervals;
+use crate::recent::UnflushedChanges;
 
 /// Every group, and a view of the tables.
-pub(crate) struct Visible {
-    pub(crate) groups: BTreeMap<GroupId, Live>,
+pub(crate) struct ReadView {
+    pub(crate) groups: BTreeMap<GroupId, EngineGroup>,
     pub(crate) view: Arc<Snapshot>,
 }
 
 /// A group while the engine is open.
 #[derive(Debug)]
-pub(crate) enum Live {
-    Sound(Sound),
+pub(crate) enum EngineGroup {
+    Sound(IntactGroup),
     Damaged {
         what: String,
         /// The generation to sweep once it is replaced, if there is one.
@@ -28,22 +28,22 @@ pub(crate) enum Live {
 
 /// A group whose rows can be trusted.
 #[derive(Debug)]
-pub(crate) struct Sound {
+pub(crate) struct IntactGroup {
     pub(crate) mark: Mark,
     /// The highest index that is known to be durable.
     pub(crate) durable: u64,
     /// What is newer than the view.
-    pub(crate) recent: Recent,
+    pub(crate) recent: UnflushedChanges,
     /// Intervals without a row, in memory or in tables.
-    pub(crate) gaps: Gaps,
+    pub(crate) gaps: EmptyIntervals,
     /// Intervals without a row in tables.
-    pub(crate) table_gaps: Arc<Gaps>,
+    pub(crate) table_gaps: Arc<EmptyIntervals>,
     /// Intervals without a key in the tables of the state. Apart, so that many small ones evict no gap of a scan.
-    pub(crate) absent: Gaps,
+    pub(crate) absent: EmptyIntervals,
 }
 
 /// What a reader sees of a group.
-pub(crate) struct Seen<T> {
+pub(crate) struct GroupReadView<T> {
     pub(crate) mark: Mark,
     /// What was found in memory.
     pub(crate) newer: T,
@@ -51,32 +51,32 @@ pub(crate) struct Seen<T> {
     pub(crate) older: Arc<Snapshot>,
 }
 
-impl Visible {
+impl ReadView {
     /// How much of all groups is in memory, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        let recent = |live: &Live| match live {
-            Live::Sound(sound) => sound.recent.bytes() as u64,
-            Live::Damaged { .. } => 0,
+        let recent = |live: &EngineGroup| match live {
+            EngineGroup::Sound(sound) => sound.recent.bytes() as u64,
+            EngineGroup::Damaged { .. } => 0,
         };
         self.groups.values().map(recent).sum()
     }
 
     /// A group that can be trusted; none if it is not there.
-    pub(crate) fn sound(&self, group: GroupId) -> Result<Option<&Sound>, EngineError> {
+    pub(crate) fn sound(&self, group: GroupId) -> Result<Option<&IntactGroup>, EngineError> {
         match self.groups.get(&group) {
             None => Ok(None),
-            Some(Live::Sound(sound)) => Ok(Some(sound)),
-            Some(Live::Damaged { what, .. }) => {
+            Some(EngineGroup::Sound(sound)) => Ok(Some(sound)),
+            Some(EngineGroup::Damaged { what, .. }) => {
                 Err(EngineError::Damaged { group, what: what.clone() })
             }
         }
     }
 }
 
-impl Live {
+impl EngineGroup {
     pub(crate) fn sound(mark: Mark, durable: u64) -> Self {
         let (recent, gaps, table_gaps, absent) = Default::default();
-        Self::Sound(Sound { mark, durable, recent, gaps, table_gaps, absent })
+        Self::Sound(IntactGroup { mark, durable, recent, gaps, table_gaps, absent })
     }
 
     pub(crate) fn state(&self) -> State {

@@ -9,9 +9,9 @@ use std::time::Duration;
 const PARKED_MAX: Duration = Duration::from_secs(5);
 
 /// The pauses of one thread, with the channel that closes when the engine does.
-pub(crate) struct Polling(pub(crate) Receiver<Infallible>);
+pub(crate) struct PollTimer(pub(crate) Receiver<Infallible>);
 
-impl Polling {
+impl PollTimer {
     /// Pauses for an interval, or without one until the thread is woken. Returns whether the engine is still open.
     pub(crate) fn pause(&self, interval: Option<Duration>) -> bool {
         let is_open = || self.0.try_recv() == Err(TryRecvError::Empty);

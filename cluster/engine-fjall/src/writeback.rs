@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use fjall::AbstractTree;
 
-use crate::shared::Shared;
-use crate::watcher::Polling;
+use crate::shared::FjallState;
+use crate::watcher::PollTimer;
 
 /// Poll interval for newly written table data.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -24,14 +24,14 @@ const PIECE_BYTES: u64 = 512 * 1024;
 const IDLE_POLLS_MAX: u32 = 50;
 
 /// The tables of a keyspace that are being written.
-struct Growing {
+struct GrowingTables {
     /// All with smaller numbers have been found.
     next: u64,
-    tables: Vec<Table>,
+    tables: Vec<GrowingTable>,
 }
 
 /// A table that is being written.
-struct Table {
+struct GrowingTable {
     file: File,
     length: u64,
     synced: u64,
@@ -40,9 +40,10 @@ struct Table {
 }
 
 /// Works until the engine is closed.
-pub(crate) fn run(shared: &Arc<Shared>, polling: &Polling) {
+pub(crate) fn run(shared: &Arc<FjallState>, polling: &PollTimer) {
     let keyspaces = shared.store.all().map(|it| (it, it.path().join("tables")));
-    let mut growing = keyspaces.each_ref().map(|(it, _)| Growing::from(it.tree.next_table_id()));
+    let mut growing =
+        keyspaces.each_ref().map(|(it, _)| GrowingTables::from(it.tree.next_table_id()));
     let is_writing = || shared.writing.load(Ordering::Relaxed) > 0;
     while polling.pause(
         (is_writing() || growing.iter().any(|it| !it.tables.is_empty())).then_some(POLL_INTERVAL),
@@ -53,7 +54,7 @@ pub(crate) fn run(shared: &Arc<Shared>, polling: &Polling) {
     }
 }
 
-impl Growing {
+impl GrowingTables {
     /// Tables from this number on are new.
     fn from(next: u64) -> Self {
         Self { next, tables: Vec::new() }
@@ -64,15 +65,20 @@ impl Growing {
     fn poll(&mut self, folder: &Path, next: u64) -> u64 {
         // A missing file was abandoned, or is being created right now: then it is synced all at once.
         let new = (self.next..next).filter_map(|it| File::open(folder.join(it.to_string())).ok());
-        self.tables.extend(new.map(|file| Table { file, length: 0, synced: 0, idle_polls: 0 }));
+        self.tables.extend(new.map(|file| GrowingTable {
+            file,
+            length: 0,
+            synced: 0,
+            idle_polls: 0,
+        }));
         self.next = next;
-        let synced = self.tables.iter_mut().map(Table::poll).sum();
+        let synced = self.tables.iter_mut().map(GrowingTable::poll).sum();
         self.tables.retain(|it| it.idle_polls < IDLE_POLLS_MAX);
         synced
     }
 }
 
-impl Table {
+impl GrowingTable {
     fn poll(&mut self) -> u64 {
         let length = self.file.metadata().map_or(self.length, |it| it.len());
         self.idle_polls = if length > self.length { 0 } else { self.idle_polls + 1 };
@@ -101,7 +107,7 @@ mod tests {
         let folder = std::env::temp_dir().join(format!("engine-growing-{}", std::process::id()));
         fs::create_dir_all(&folder).unwrap();
         fs::write(folder.join("6"), vec![1; 1 << 20]).unwrap();
-        let mut growing = Growing::from(7);
+        let mut growing = GrowingTables::from(7);
         assert_eq!(growing.poll(&folder, 7), 0, "it was whole before");
         let mut table = File::create(folder.join("8")).unwrap();
         let mut write =

@@ -3,7 +3,7 @@
 mod folder;
 
 use engine::Engine;
-use engine::conformance::{self, Bench};
+use engine::conformance::{self, EngineFixture};
 use engine_fjall::{FjallEngine, Options};
 use folder::Folder;
 
@@ -27,7 +27,7 @@ impl Fjall {
     }
 }
 
-impl Bench for Fjall {
+impl EngineFixture for Fjall {
     fn engine(&self) -> &dyn Engine {
         self.engine.as_ref().expect("it runs")
     }

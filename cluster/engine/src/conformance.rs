@@ -12,7 +12,7 @@ use crate::mixture::any_mixture;
 use crate::port::{Applied, Change, Engine, GroupId, Install, Mark, Row, Snapshot, State};
 
 /// Test fixture: an engine that can be reopened or crashed.
-pub trait Bench {
+pub trait EngineFixture {
     /// The engine that runs now.
     fn engine(&self) -> &dyn Engine;
 
@@ -24,7 +24,7 @@ pub trait Bench {
 }
 
 /// A named conformance case.
-pub type Case = (&'static str, fn(&mut dyn Bench));
+pub type Case = (&'static str, fn(&mut dyn EngineFixture));
 
 /// All conformance cases.
 pub const CASES: &[Case] = &[
@@ -54,7 +54,7 @@ pub const CASES: &[Case] = &[
 ];
 
 /// Runs every case, each on an empty disk.
-pub fn run<B: Bench>(mut new: impl FnMut() -> B) {
+pub fn run<B: EngineFixture>(mut new: impl FnMut() -> B) {
     for (_, case) in CASES {
         case(&mut new());
     }
@@ -63,7 +63,7 @@ pub fn run<B: Bench>(mut new: impl FnMut() -> B) {
 /// The group of cases that need one only.
 const GROUP: GroupId = 7;
 
-fn nothing(bench: &mut dyn Bench) {
+fn nothing(bench: &mut dyn EngineFixture) {
     let engine = bench.engine();
     assert_eq!(engine.groups(), []);
     assert_eq!(engine.state(GROUP), None);
@@ -76,7 +76,7 @@ fn nothing(bench: &mut dyn Bench) {
     assert_eq!(engine.remove(GROUP), Ok(()));
 }
 
-fn rows_and_mark(bench: &mut dyn Bench) {
+fn rows_and_mark(bench: &mut dyn EngineFixture) {
     apply(bench, GROUP, 3, &[("a", Some("1"))]);
     let first = mark(bench, GROUP);
     assert!(first.generation > 0);
@@ -88,7 +88,7 @@ fn rows_and_mark(bench: &mut dyn Bench) {
     assert_eq!(bench.engine().groups(), [(GROUP, State::Sound(next))]);
 }
 
-fn several_groups(bench: &mut dyn Bench) {
+fn several_groups(bench: &mut dyn EngineFixture) {
     let batch = [(9, 1, "1"), (2, 5, "2"), (5, 3, "3")];
     let batch = batch.map(|(group, index, row)| (group, applied(index, &[("a", Some(row))])));
     assert_eq!(bench.engine().apply(batch.to_vec()), Ok(()));
@@ -99,7 +99,7 @@ fn several_groups(bench: &mut dyn Bench) {
     assert_eq!(bench.engine().apply(Vec::new()), Ok(()));
 }
 
-fn last_write_holds(bench: &mut dyn Bench) {
+fn last_write_holds(bench: &mut dyn EngineFixture) {
     let changes = [("a", Some("1")), ("a", None), ("b", Some("1")), ("a", Some("2")), ("b", None)];
     apply(bench, GROUP, 1, &changes);
     assert_eq!(rows(bench, GROUP), [pair("a", "2")]);
@@ -107,14 +107,14 @@ fn last_write_holds(bench: &mut dyn Bench) {
     assert_eq!(rows(bench, GROUP), []);
 }
 
-fn removed_rows_are_gone(bench: &mut dyn Bench) {
+fn removed_rows_are_gone(bench: &mut dyn EngineFixture) {
     apply(bench, GROUP, 1, &[("a", Some("1")), ("b", Some(""))]);
     apply(bench, GROUP, 2, &[("a", None), ("never there", None)]);
     assert_eq!((get(bench, GROUP, "a"), get(bench, GROUP, "b")), (None, some("")));
     assert_eq!(rows(bench, GROUP), [pair("b", "")]);
 }
 
-fn scans(bench: &mut dyn Bench) {
+fn scans(bench: &mut dyn EngineFixture) {
     apply(bench, GROUP, 1, &["a", "b", "c", "d", "e"].map(|key| (key, Some(key))));
     let cases: [(&str, &str, Order, usize, &[&str]); 10] = [
         ("b", "e", Order::Up, 9, &["b", "c", "d"]),
@@ -148,14 +148,14 @@ fn entity_rows(slot: u8, key: u8) -> Vec<Row> {
     keys.into_iter().map(|key| (key.clone().into(), key.into())).collect()
 }
 
-fn put_entities(bench: &mut dyn Bench, group: GroupId, index: u64, entities: &[(u8, u8)]) {
+fn put_entities(bench: &mut dyn EngineFixture, group: GroupId, index: u64, entities: &[(u8, u8)]) {
     let rows = entities.iter().flat_map(|(slot, key)| entity_rows(*slot, *key));
     let changes = rows.map(|(key, row)| Change { key, value: Some(row) }).collect();
     let applied = Applied { changes, ..applied(index, &[]) };
     assert_eq!(bench.engine().apply(vec![(group, applied)]), Ok(()));
 }
 
-fn scans_across(bench: &mut dyn Bench) {
+fn scans_across(bench: &mut dyn EngineFixture) {
     put_entities(bench, GROUP, 1, &[(1, 1), (1, 2), (2, 1)]);
     let mut expected: Vec<Row> = [(1, 1), (1, 2), (2, 1)]
         .into_iter()
@@ -187,7 +187,7 @@ fn scans_across(bench: &mut dyn Bench) {
     }
 }
 
-fn nothing_leaks(bench: &mut dyn Bench) {
+fn nothing_leaks(bench: &mut dyn EngineFixture) {
     for group in 1..=4 {
         put_entities(bench, group, 1, &[(1, u8::try_from(group).expect("small"))]);
     }
@@ -199,7 +199,7 @@ fn nothing_leaks(bench: &mut dyn Bench) {
     assert_eq!(rows(bench, 2), [pair("only", "row")]);
 }
 
-fn snapshots(bench: &mut dyn Bench) {
+fn snapshots(bench: &mut dyn EngineFixture) {
     apply(bench, GROUP, 1, &[("a", Some("1")), ("b", Some("1"))]);
     let before = mark(bench, GROUP);
     let mut snapshot = bench.engine().snapshot(GROUP).expect("a snapshot");
@@ -211,7 +211,7 @@ fn snapshots(bench: &mut dyn Bench) {
     assert_eq!(rows(bench, GROUP), [pair("z", "9")]);
 }
 
-fn chunks(bench: &mut dyn Bench) {
+fn chunks(bench: &mut dyn EngineFixture) {
     put_entities(bench, GROUP, 1, &[(1, 1), (2, 1)]);
     let whole = rows(bench, GROUP);
     for bytes_max in [0, 1, 20, 40, 10_000] {
@@ -226,7 +226,7 @@ fn chunks(bench: &mut dyn Bench) {
     }
 }
 
-fn install_is_invisible(bench: &mut dyn Bench) {
+fn install_is_invisible(bench: &mut dyn EngineFixture) {
     apply(bench, GROUP, 1, &[("a", Some("1"))]);
     let mut install = bench.engine().install(GROUP).expect("an install");
     install.put(vec![pair("a", "9"), pair("b", "9")]).expect("put");
@@ -240,7 +240,7 @@ fn install_is_invisible(bench: &mut dyn Bench) {
     assert_eq!((mark.applied, &mark.detail[..]), (8, &b"new"[..]));
 }
 
-fn dropped_install(bench: &mut dyn Bench) {
+fn dropped_install(bench: &mut dyn EngineFixture) {
     apply(bench, GROUP, 1, &[("a", Some("1"))]);
     let before = mark(bench, GROUP);
     for group in [GROUP, 8] {
@@ -254,7 +254,7 @@ fn dropped_install(bench: &mut dyn Bench) {
     assert_eq!(rows(bench, 8), []);
 }
 
-fn install_replaces(bench: &mut dyn Bench) {
+fn install_replaces(bench: &mut dyn EngineFixture) {
     put_entities(bench, GROUP, 1, &[(1, 1), (2, 2)]);
     let old = mark(bench, GROUP);
     install(bench, GROUP, 5, &[]);
@@ -266,7 +266,7 @@ fn install_replaces(bench: &mut dyn Bench) {
     assert_eq!(rows(bench, GROUP), [pair("a", "1"), pair("b", "2")]);
 }
 
-fn install_goes_back(bench: &mut dyn Bench) {
+fn install_goes_back(bench: &mut dyn EngineFixture) {
     apply(bench, GROUP, 9, &[("a", Some("9"))]);
     install(bench, GROUP, 4, &[("a", "4")]);
     assert_eq!((mark(bench, GROUP).applied, get(bench, GROUP, "a")), (4, some("4")));
@@ -276,7 +276,7 @@ fn install_goes_back(bench: &mut dyn Bench) {
     assert!((4..=5).contains(&index), "{index}");
 }
 
-fn applies_after_install(bench: &mut dyn Bench) {
+fn applies_after_install(bench: &mut dyn EngineFixture) {
     install(bench, GROUP, 4, &[("a", "4"), ("b", "4")]);
     apply(bench, GROUP, 5, &[("a", Some("5")), ("b", None)]);
     assert_eq!(rows(bench, GROUP), [pair("a", "5")]);
@@ -285,7 +285,7 @@ fn applies_after_install(bench: &mut dyn Bench) {
     assert_eq!(mark(bench, GROUP).applied, 5);
 }
 
-fn removal(bench: &mut dyn Bench) {
+fn removal(bench: &mut dyn EngineFixture) {
     put_entities(bench, GROUP, 5, &[(1, 1)]);
     apply(bench, 8, 1, &[("a", Some("1"))]);
     let old = mark(bench, GROUP);
@@ -298,7 +298,7 @@ fn removal(bench: &mut dyn Bench) {
     assert_eq!(rows(bench, 8), [pair("a", "1")]);
 }
 
-fn flushes(bench: &mut dyn Bench) {
+fn flushes(bench: &mut dyn EngineFixture) {
     apply(bench, 1, 5, &[("a", Some("1"))]);
     apply(bench, 2, 6, &[]);
     assert_eq!(bench.engine().flush(), Ok(BTreeMap::from([(1, 5), (2, 6)])));
@@ -309,7 +309,7 @@ fn flushes(bench: &mut dyn Bench) {
     assert_eq!(bench.engine().flush(), Ok(BTreeMap::from([(2, 3)])));
 }
 
-fn orderly_stop(bench: &mut dyn Bench) {
+fn orderly_stop(bench: &mut dyn EngineFixture) {
     put_entities(bench, GROUP, 1, &[(1, 1)]);
     apply(bench, 8, 4, &[("a", Some("1"))]);
     bench.engine().flush().expect("a flush");
@@ -351,7 +351,7 @@ fn expected(group: GroupId, last: u64) -> Vec<Row> {
     rows.into_iter().collect()
 }
 
-fn index_of(bench: &dyn Bench, group: GroupId) -> u64 {
+fn index_of(bench: &dyn EngineFixture, group: GroupId) -> u64 {
     match bench.engine().state(group) {
         None => 0,
         Some(State::Sound(mark)) => mark.applied,
@@ -359,13 +359,13 @@ fn index_of(bench: &dyn Bench, group: GroupId) -> u64 {
     }
 }
 
-fn replay(bench: &mut dyn Bench, group: GroupId, last: u64) {
+fn replay(bench: &mut dyn EngineFixture, group: GroupId, last: u64) {
     for index in index_of(bench, group) + 1..=last {
         assert_eq!(bench.engine().apply(vec![(group, entry(group, index))]), Ok(()));
     }
 }
 
-fn crash_then_replay(bench: &mut dyn Bench) {
+fn crash_then_replay(bench: &mut dyn EngineFixture) {
     let mut durable = BTreeMap::new();
     for round in 1..=12_u64 {
         let last = round * 10;
@@ -387,7 +387,7 @@ fn crash_then_replay(bench: &mut dyn Bench) {
     }
 }
 
-fn flushed_survives(bench: &mut dyn Bench) {
+fn flushed_survives(bench: &mut dyn EngineFixture) {
     replay(bench, 1, 30);
     bench.engine().flush().expect("a flush");
     for _ in 0..3 {
@@ -397,7 +397,7 @@ fn flushed_survives(bench: &mut dyn Bench) {
     }
 }
 
-fn installed_survives(bench: &mut dyn Bench) {
+fn installed_survives(bench: &mut dyn EngineFixture) {
     replay(bench, 1, 30);
     replay(bench, 2, 30);
     let mut unfinished = bench.engine().install(3).expect("an install");
@@ -413,7 +413,7 @@ fn installed_survives(bench: &mut dyn Bench) {
     }
 }
 
-fn generations_are_new(bench: &mut dyn Bench) {
+fn generations_are_new(bench: &mut dyn EngineFixture) {
     let mut seen = 0;
     for round in 1..6 {
         install(bench, GROUP, round, &[]);
@@ -440,29 +440,34 @@ fn applied(index: u64, changes: &[(&str, Option<&str>)]) -> Applied {
     Applied { changes, applied: index, detail: format!("detail {index}").into() }
 }
 
-fn apply(bench: &mut dyn Bench, group: GroupId, index: u64, changes: &[(&str, Option<&str>)]) {
+fn apply(
+    bench: &mut dyn EngineFixture,
+    group: GroupId,
+    index: u64,
+    changes: &[(&str, Option<&str>)],
+) {
     assert_eq!(bench.engine().apply(vec![(group, applied(index, changes))]), Ok(()));
 }
 
-fn install(bench: &mut dyn Bench, group: GroupId, index: u64, rows: &[(&str, &str)]) {
+fn install(bench: &mut dyn EngineFixture, group: GroupId, index: u64, rows: &[(&str, &str)]) {
     let mut install: Box<dyn Install> = bench.engine().install(group).expect("an install");
     install.put(rows.iter().map(|(key, row)| pair(key, row)).collect()).expect("put");
     install.finish(index, Bytes::new()).expect("finished");
 }
 
-fn mark(bench: &dyn Bench, group: GroupId) -> Mark {
+fn mark(bench: &dyn EngineFixture, group: GroupId) -> Mark {
     match bench.engine().state(group) {
         Some(State::Sound(mark)) => mark,
         other => panic!("group {group} is {other:?}"),
     }
 }
 
-fn get(bench: &dyn Bench, group: GroupId, key: &str) -> Option<Bytes> {
+fn get(bench: &dyn EngineFixture, group: GroupId, key: &str) -> Option<Bytes> {
     bench.engine().get(group, key.as_bytes()).expect("a get")
 }
 
 /// All rows of a group. However they are read, they are the same.
-fn rows(bench: &dyn Bench, group: GroupId) -> Vec<Row> {
+fn rows(bench: &dyn EngineFixture, group: GroupId) -> Vec<Row> {
     let mut snapshot = bench.engine().snapshot(group).expect("a snapshot");
     let rows = all_of(&mut *snapshot);
     let whole = Range { from: Vec::new(), to: vec![0xff; 8], order: Order::Up, limit: 10_000 };

@@ -24,7 +24,7 @@ type Lock<T> = std::sync::Mutex<T>;
 
 /// A disk for one [`MemoryEngine`] after the other.
 #[derive(Clone, Debug, Default)]
-pub struct MemoryDisk(Arc<Lock<Disk>>);
+pub struct MemoryDisk(Arc<Lock<MemoryDiskState>>);
 
 /// An engine over a [`MemoryDisk`]. It does nothing any more once another one was opened.
 #[derive(Clone, Debug)]
@@ -35,11 +35,11 @@ pub struct MemoryEngine {
 }
 
 #[derive(Debug, Default)]
-struct Disk {
-    groups: BTreeMap<GroupId, Group>,
+struct MemoryDiskState {
+    groups: BTreeMap<GroupId, MemoryGroup>,
     generations: u32,
     /// What every apply since the last flush changed, oldest first.
-    unflushed: Vec<BTreeMap<GroupId, Before>>,
+    unflushed: Vec<BTreeMap<GroupId, UndoRecord>>,
     opened: u64,
     is_full: bool,
     is_flush_failing: bool,
@@ -47,7 +47,7 @@ struct Disk {
 }
 
 #[derive(Debug)]
-struct Group {
+struct MemoryGroup {
     mark: Mark,
     /// Shared with the snapshots of it: the next change copies.
     rows: Arc<Rows>,
@@ -56,7 +56,7 @@ struct Group {
 
 /// The state before an apply, for undoing it.
 #[derive(Debug)]
-struct Before {
+struct UndoRecord {
     generation: u32,
     /// None if the group began.
     mark: Option<Mark>,
@@ -133,12 +133,12 @@ impl MemoryDisk {
     }
 
     /// A panic of another thread does not matter: nothing is left half done while it is locked.
-    fn lock(&self) -> MutexGuard<'_, Disk> {
+    fn lock(&self) -> MutexGuard<'_, MemoryDiskState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Disk {
+impl MemoryDiskState {
     fn reopen(&mut self, disk: &MemoryDisk) -> MemoryEngine {
         self.opened += 1;
         MemoryEngine { disk: disk.clone(), opened: self.opened }
@@ -187,17 +187,17 @@ impl Disk {
         Ok(())
     }
 
-    fn apply(&mut self, id: GroupId, applied: Applied) -> Before {
+    fn apply(&mut self, id: GroupId, applied: Applied) -> UndoRecord {
         let Applied { changes, applied, detail } = applied;
         let was_there = self.groups.contains_key(&id);
         if !was_there {
             let mark = Mark { generation: self.next_generation(), ..Mark::default() };
-            self.groups.insert(id, Group { mark, rows: Arc::default(), damage: None });
+            self.groups.insert(id, MemoryGroup { mark, rows: Arc::default(), damage: None });
         }
         let group = self.groups.get_mut(&id).expect("just inserted");
         let generation = group.mark.generation;
         let mark = was_there.then(|| group.mark.clone());
-        let mut before = Before { generation, mark, rows: BTreeMap::new() };
+        let mut before = UndoRecord { generation, mark, rows: BTreeMap::new() };
         let rows = Arc::make_mut(&mut group.rows);
         for Change { key, value } in changes {
             let old = set(rows, key.clone(), value);
@@ -212,7 +212,7 @@ impl Disk {
         self.generations
     }
 
-    fn sound(&self, id: GroupId) -> Result<Option<&Group>, EngineError> {
+    fn sound(&self, id: GroupId) -> Result<Option<&MemoryGroup>, EngineError> {
         let group = self.groups.get(&id);
         match group.and_then(|group| group.damage.clone()) {
             Some(what) => Err(EngineError::Damaged { group: id, what }),
@@ -229,7 +229,7 @@ fn set(rows: &mut Rows, key: Bytes, row: Option<Bytes>) -> Option<Bytes> {
 }
 
 impl MemoryEngine {
-    fn lock(&self) -> Result<MutexGuard<'_, Disk>, EngineError> {
+    fn lock(&self) -> Result<MutexGuard<'_, MemoryDiskState>, EngineError> {
         let disk = self.disk.lock();
         if disk.opened == self.opened {
             return Ok(disk);
@@ -245,7 +245,7 @@ impl Engine for MemoryEngine {
     }
 
     fn state(&self, group: GroupId) -> Option<State> {
-        self.disk.lock().groups.get(&group).map(Group::state)
+        self.disk.lock().groups.get(&group).map(MemoryGroup::state)
     }
 
     fn apply(&self, batch: Vec<(GroupId, Applied)>) -> Result<(), EngineError> {
@@ -306,7 +306,7 @@ impl Engine for MemoryEngine {
     }
 }
 
-impl Group {
+impl MemoryGroup {
     fn state(&self) -> State {
         match &self.damage {
             Some(what) => State::Damaged(what.clone()),
@@ -382,7 +382,7 @@ impl Install for MemoryInstall {
             return Err(EngineError::Full);
         }
         let mark = Mark { generation, applied, detail };
-        disk.groups.insert(group, Group { mark, rows: Arc::new(rows), damage: None });
+        disk.groups.insert(group, MemoryGroup { mark, rows: Arc::new(rows), damage: None });
         Ok(())
     }
 }

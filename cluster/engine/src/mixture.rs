@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use entity::transaction::{Order, Range};
 
-use crate::conformance::Bench;
+use crate::conformance::EngineFixture;
 use crate::port::{Applied, Change, Engine, GroupId, Row};
 
 const GROUPS: u64 = 3;
@@ -19,14 +19,14 @@ const ENTITIES: u64 = 40;
 const VALUE_BYTES_MAX: u64 = 300;
 
 /// What the groups must hold, and a source of numbers that is the same each time.
-struct Model {
+struct EngineModel {
     groups: BTreeMap<GroupId, BTreeMap<Bytes, Bytes>>,
     step: u64,
     state: u64,
 }
 
-pub(crate) fn any_mixture(bench: &mut dyn Bench) {
-    let mut model = Model { groups: BTreeMap::new(), step: 0, state: 7 };
+pub(crate) fn any_mixture(bench: &mut dyn EngineFixture) {
+    let mut model = EngineModel { groups: BTreeMap::new(), step: 0, state: 7 };
     for step in 1..=STEPS {
         model.step = step;
         let group = GroupId::try_from(1 + model.below(GROUPS)).expect("small");
@@ -43,7 +43,7 @@ pub(crate) fn any_mixture(bench: &mut dyn Bench) {
     }
 }
 
-impl Model {
+impl EngineModel {
     fn below(&mut self, end: u64) -> u64 {
         self.state = self.state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         (self.state >> 33) % end

@@ -1,7 +1,7 @@
 //! The in-memory engine passes the conformance suite, and fails on request.
 
 use bytes::Bytes;
-use engine::conformance::{self, Bench};
+use engine::conformance::{self, EngineFixture};
 use engine::{
     Applied, Change, Engine, EngineError, GroupId, MemoryDisk, MemoryEngine, Pressure, State,
 };
@@ -19,7 +19,7 @@ impl Memory {
     }
 }
 
-impl Bench for Memory {
+impl EngineFixture for Memory {
     fn engine(&self) -> &dyn Engine {
         &self.engine
     }

@@ -17,13 +17,13 @@ const QUERY: &str = "write #[query(1)] fn show(&self, show: Show, cx: &Context<'
 const HANDLERS_MAX: usize = 33;
 
 /// The items of the two traits that the arguments of the attribute determine.
-struct Arguments {
+struct ActorArguments {
     kind: TokenStream,
     entity: TokenStream,
 }
 
 /// A method that handles a command or answers a query.
-struct Handler {
+struct HandlerMethod {
     is_command: bool,
     tag: u16,
     signature: Signature,
@@ -47,7 +47,7 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> TokenStream {
         let is_marker =
             |it: &mut Attribute| it.path().is_ident("command") || it.path().is_ident("query");
         for marker in method.attrs.extract_if(.., is_marker) {
-            handlers.push(Handler::parse(&marker, &method.sig, &block.self_ty));
+            handlers.push(HandlerMethod::parse(&marker, &method.sig, &block.self_ty));
         }
     }
     let handlers: syn::Result<Vec<_>> = handlers.into_iter().collect();
@@ -63,10 +63,10 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> TokenStream {
 fn contract(
     arguments: TokenStream,
     state: &Type,
-    handlers: &[Handler],
+    handlers: &[HandlerMethod],
 ) -> syn::Result<TokenStream> {
     let with_usage = |it: Error| Error::new(it.span(), format!("{it}; {USAGE}"));
-    let Arguments { kind, entity } = parse_arguments.parse2(arguments).map_err(with_usage)?;
+    let ActorArguments { kind, entity } = parse_arguments.parse2(arguments).map_err(with_usage)?;
     for (at, handler) in handlers.iter().enumerate() {
         let mut earlier = handlers[..at].iter().filter(|it| it.is_command == handler.is_command);
         let why = if earlier.clone().count() == HANDLERS_MAX {
@@ -103,7 +103,7 @@ fn contract(
     })
 }
 
-fn parse_arguments(input: ParseStream<'_>) -> syn::Result<Arguments> {
+fn parse_arguments(input: ParseStream<'_>) -> syn::Result<ActorArguments> {
     let name: LitStr = input.parse()?;
     let (mut key, mut tag) = (None, quote!(::roost::kind::application_tag_of(#name)));
     let (mut durability, mut inspection, mut tables) = (quote!(Durable), None, Vec::new());
@@ -135,7 +135,7 @@ fn parse_arguments(input: ParseStream<'_>) -> syn::Result<Arguments> {
         const DURABILITY: ::roost::Durability = ::roost::Durability::#durability;
         type Key = #key;
     };
-    Ok(Arguments { kind, entity: quote!(type Tables = (#(#tables,)*); #inspection) })
+    Ok(ActorArguments { kind, entity: quote!(type Tables = (#(#tables,)*); #inspection) })
 }
 
 fn value<T: Parse>(input: ParseStream<'_>) -> syn::Result<T> {
@@ -143,7 +143,7 @@ fn value<T: Parse>(input: ParseStream<'_>) -> syn::Result<T> {
     input.parse()
 }
 
-impl Handler {
+impl HandlerMethod {
     fn parse(marker: &Attribute, signature: &Signature, state: &Type) -> syn::Result<Self> {
         let is_command = marker.path().is_ident("command");
         let usage = if is_command { COMMAND } else { QUERY };

@@ -16,7 +16,7 @@ const IMPLIED: [&str; 6] = ["Clone", "Debug", "Deserialize", "Eq", "PartialEq", 
 
 /// The owner of a type, which determines its versioning and encoding.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Flavor {
+pub(crate) enum DataFlavor {
     /// A type of roost, versioned by roost's releases.
     Builtin,
     /// A type of an application, versioned by the application's releases.
@@ -27,20 +27,20 @@ pub(crate) enum Flavor {
 
 /// The arguments of the attribute; see [`crate::data`].
 #[derive(Default)]
-struct Arguments {
+struct DataArguments {
     version: Option<Expr>,
     release: Option<Expr>,
     previous: Option<Type>,
     is_secret: bool,
 }
 
-pub(crate) fn expand(flavor: Flavor, arguments: TokenStream, item: TokenStream) -> TokenStream {
+pub(crate) fn expand(flavor: DataFlavor, arguments: TokenStream, item: TokenStream) -> TokenStream {
     try_expand(flavor, arguments, item.clone())
         .unwrap_or_else(|error| TokenStream::from_iter([error.into_compile_error(), item]))
 }
 
 fn try_expand(
-    flavor: Flavor,
+    flavor: DataFlavor,
     arguments: TokenStream,
     item: TokenStream,
 ) -> syn::Result<TokenStream> {
@@ -58,7 +58,7 @@ fn try_expand(
     };
     let (root, name) = (root(flavor), item.ident.clone());
     let mut more = implementation(flavor, &item, &arguments);
-    if flavor == Flavor::Builtin {
+    if flavor == DataFlavor::Builtin {
         describe_limits(&mut item);
     } else {
         more.extend(adjust_derives(&mut item)?);
@@ -97,12 +97,12 @@ fn try_expand(
     })
 }
 
-fn root(flavor: Flavor) -> Ident {
-    format_ident!("{}", if flavor == Flavor::Builtin { "entity" } else { "roost" })
+fn root(flavor: DataFlavor) -> Ident {
+    format_ident!("{}", if flavor == DataFlavor::Builtin { "entity" } else { "roost" })
 }
 
-fn parse(flavor: Flavor, arguments: TokenStream) -> syn::Result<Arguments> {
-    let mut given = Arguments::default();
+fn parse(flavor: DataFlavor, arguments: TokenStream) -> syn::Result<DataArguments> {
+    let mut given = DataArguments::default();
     let parser = syn::meta::parser(|it| {
         match it.path.require_ident()?.to_string().as_str() {
             "secret" => given.is_secret = true,
@@ -116,7 +116,7 @@ fn parse(flavor: Flavor, arguments: TokenStream) -> syn::Result<Arguments> {
     parser.parse2(arguments).map_err(|it| Error::new(it.span(), format!("{it}; {USAGE}")))?;
     let missing = match (&given.version, &given.release, &given.previous) {
         (None, None, None) | (Some(_), Some(_), Some(_)) => return Ok(given),
-        (Some(_), None, _) | (None, Some(_), None) if flavor == Flavor::Builtin => {
+        (Some(_), None, _) | (None, Some(_), None) if flavor == DataFlavor::Builtin => {
             return Ok(given);
         }
         (None, ..) => "version",
@@ -159,8 +159,12 @@ fn adjust_derives(item: &mut DeriveInput) -> syn::Result<TokenStream> {
 
 /// `write` and `read` are `#[inline]` so that no code is generated for types that are only ever part of others. `Eq` is
 /// not derived, because that would rule out floats.
-fn implementation(flavor: Flavor, item: &DeriveInput, arguments: &Arguments) -> TokenStream {
-    let (root, name, is_application) = (root(flavor), &item.ident, flavor != Flavor::Builtin);
+fn implementation(
+    flavor: DataFlavor,
+    item: &DeriveInput,
+    arguments: &DataArguments,
+) -> TokenStream {
+    let (root, name, is_application) = (root(flavor), &item.ident, flavor != DataFlavor::Builtin);
     let [version, release] = [&arguments.version, &arguments.release]
         .map(|it| it.as_ref().map_or_else(|| quote!(1), |it| quote!(#it)));
     let (before, up, down) = match (&arguments.previous, &arguments.release) {
@@ -172,8 +176,8 @@ fn implementation(flavor: Flavor, item: &DeriveInput, arguments: &Arguments) -> 
         }
     };
     let (write, read) = match flavor {
-        Flavor::Builtin | Flavor::Application => (quote!(write), quote!(read)),
-        Flavor::Refusal => (quote!(write_json), quote!(read_json)),
+        DataFlavor::Builtin | DataFlavor::Application => (quote!(write), quote!(read)),
+        DataFlavor::Refusal => (quote!(write_json), quote!(read_json)),
     };
     let (fingerprint, check) = if is_application {
         (fingerprint(&item.data), quote!(const _: () = ::roost::export::check_version::<#name>();))
@@ -248,7 +252,7 @@ mod tests {
         ];
         for (arguments, item, expected) in cases {
             let code =
-                expand(Flavor::Application, arguments.parse().unwrap(), item.parse().unwrap());
+                expand(DataFlavor::Application, arguments.parse().unwrap(), item.parse().unwrap());
             assert!(code.to_string().contains(expected), "{code}");
         }
     }

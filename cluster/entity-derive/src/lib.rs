@@ -8,7 +8,7 @@ mod limits;
 
 use proc_macro::TokenStream;
 
-use crate::data::Flavor;
+use crate::data::DataFlavor;
 
 /// Makes a type storable and transmittable: rkyv layout, JSON form, JSON schema, version.
 ///
@@ -27,7 +27,7 @@ use crate::data::Flavor;
 /// `_PAGE` becomes its value in the schema, so that constant must be accessible.
 #[proc_macro_attribute]
 pub fn data(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    data::expand(Flavor::Builtin, arguments.into(), item.into()).into()
+    data::expand(DataFlavor::Builtin, arguments.into(), item.into()).into()
 }
 
 /// Makes a struct or enum usable as state, row, command or reply. It derives `Clone`, `Debug`, `PartialEq` and `Eq`,
@@ -41,13 +41,13 @@ pub fn data(arguments: TokenStream, item: TokenStream) -> TokenStream {
 /// Unknown JSON fields are refused; enum variants are written in `snake_case`.
 #[proc_macro_attribute]
 pub fn application_data(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    data::expand(Flavor::Application, arguments.into(), item.into()).into()
+    data::expand(DataFlavor::Application, arguments.into(), item.into()).into()
 }
 
 /// Is `#[data]` for the refusals of applications.
 #[proc_macro_attribute]
 pub fn application_refusal(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    data::expand(Flavor::Refusal, arguments.into(), item.into()).into()
+    data::expand(DataFlavor::Refusal, arguments.into(), item.into()).into()
 }
 
 /// Makes a `#[data]` struct an actor. It goes on an `impl` block; the module `prelude` has an example.

@@ -6,28 +6,36 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use bytes::Bytes;
 
 use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, LONG_ANSWER_BYTES_MAX, REPLY_BYTES_MAX};
-use crate::registry::{Changed, CommandSet, Live, NotInContract, Outcome, QuerySet, Ran};
-use crate::transaction::{Effects, Halt, Limit, Scope, Transaction};
+use crate::registry::{
+    ChangedState, CommandSet, EntityActivation, HandlerResult, NotInContract, Outcome, QuerySet,
+};
+use crate::transaction::{Effects, Limit, Transaction, TransactionScope, UnwindReason};
 use crate::{Context, DataError, Entity, Kind, Release};
 
 /// Brings an entity into memory. If `Default` or an upgrade panics, it counts as unreadable.
-pub(crate) fn load<E>(head: Option<&[u8]>) -> Result<Box<dyn Live>, DataError>
+pub(crate) fn load<E>(head: Option<&[u8]>) -> Result<Box<dyn EntityActivation>, DataError>
 where
     E: Entity,
 {
     let head = catch_unwind(|| head.map_or_else(|| Ok(E::default()), E::decode));
-    Ok(Box::new(Active { head: head.unwrap_or(Err(DataError::Invalid))? }))
+    Ok(Box::new(TypedActivation { head: head.unwrap_or(Err(DataError::Invalid))? }))
 }
 
-struct Active<E> {
+struct TypedActivation<E> {
     head: E,
 }
 
-impl<E> Live for Active<E>
+impl<E> EntityActivation for TypedActivation<E>
 where
     E: Entity,
 {
-    fn run(&self, scope: &Scope<'_>, effects: &mut Effects, command: u16, body: &[u8]) -> Ran {
+    fn run(
+        &self,
+        scope: &TransactionScope<'_>,
+        effects: &mut Effects,
+        command: u16,
+        body: &[u8],
+    ) -> HandlerResult {
         let mut changed = None;
         let ran = caught(REPLY_BYTES_MAX, &mut || {
             let (mut next, mut cx) =
@@ -35,18 +43,18 @@ where
             let outcome = <E::Kind as Kind>::Commands::run(&mut next, &mut cx, command, body)?;
             if matches!(outcome, Outcome::Reply(_)) && next != self.head {
                 let head = next.encoded(cx.release());
-                changed = Some(Changed { head, live: Box::new(Self { head: next }) });
+                changed = Some(ChangedState { head, live: Box::new(Self { head: next }) });
             }
             Ok(outcome)
         });
-        let Ran::Done { outcome, .. } = ran else { return ran };
+        let HandlerResult::Done { outcome, .. } = ran else { return ran };
         if changed.as_ref().is_some_and(|it| it.head.len() > HEAD_BYTES_MAX) {
-            return Ran::Limit(Limit::HeadBytes);
+            return HandlerResult::Limit(Limit::HeadBytes);
         }
-        Ran::Done { outcome, changed }
+        HandlerResult::Done { outcome, changed }
     }
 
-    fn ask(&self, scope: &Scope<'_>, query: u16, body: &[u8]) -> Ran {
+    fn ask(&self, scope: &TransactionScope<'_>, query: u16, body: &[u8]) -> HandlerResult {
         let mut effects = Effects::default();
         caught(
             if E::HAS_LONG_ANSWERS { LONG_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX },
@@ -64,17 +72,22 @@ where
 }
 
 /// Runs a handler, and turns an unwind or a panic into a result.
-fn caught(bytes_max: usize, run: &mut dyn FnMut() -> Result<Outcome, NotInContract>) -> Ran {
+fn caught(
+    bytes_max: usize,
+    run: &mut dyn FnMut() -> Result<Outcome, NotInContract>,
+) -> HandlerResult {
     // State that the handler may leave half changed is a clone, or is discarded by the caller.
     match catch_unwind(AssertUnwindSafe(run)) {
-        Ok(Ok(outcome)) if outcome.bytes().len() > bytes_max => Ran::Limit(Limit::ReplyBytes),
-        Ok(Ok(outcome)) => Ran::Done { outcome, changed: None },
-        Ok(Err(NotInContract)) => Ran::Malformed,
-        Err(payload) if payload.is::<NotInContract>() => Ran::Malformed,
-        Err(payload) => match payload.downcast::<Halt>().map(|it| *it) {
-            Ok(Halt::Miss(want)) => Ran::Miss(want),
-            Ok(Halt::Limit(limit)) => Ran::Limit(limit),
-            Err(payload) => Ran::Panicked(panic_text(&*payload)),
+        Ok(Ok(outcome)) if outcome.bytes().len() > bytes_max => {
+            HandlerResult::Limit(Limit::ReplyBytes)
+        }
+        Ok(Ok(outcome)) => HandlerResult::Done { outcome, changed: None },
+        Ok(Err(NotInContract)) => HandlerResult::Malformed,
+        Err(payload) if payload.is::<NotInContract>() => HandlerResult::Malformed,
+        Err(payload) => match payload.downcast::<UnwindReason>().map(|it| *it) {
+            Ok(UnwindReason::Miss(want)) => HandlerResult::Miss(want),
+            Ok(UnwindReason::Limit(limit)) => HandlerResult::Limit(limit),
+            Err(payload) => HandlerResult::Panicked(panic_text(&*payload)),
         },
     }
 }

@@ -7,7 +7,7 @@ use std::fmt;
 
 use crate::data::APPLICATION_RELEASE_MAX;
 use crate::kind::APPLICATION_TAGS;
-use crate::registry::{Family, Registry};
+use crate::registry::{KindDescriptor, Registry};
 use crate::{Data, Refusal, Release, data, refusals};
 
 /// The name of roost's own program. It has no catalog, because its releases are roost's.
@@ -191,7 +191,7 @@ pub(crate) fn versions<D: Data>() -> Versions {
 }
 
 /// The types that a kind stores or sends, each with the name of its use.
-fn places(family: &Family) -> Vec<(String, Versions)> {
+fn places(family: &KindDescriptor) -> Vec<(String, Versions)> {
     let kind = family.name;
     let mut places = vec![
         (format!("{kind} key"), vec![(1, family.key_fingerprint)]),
@@ -206,7 +206,7 @@ fn places(family: &Family) -> Vec<(String, Versions)> {
 }
 
 /// The places of a kind's commands and queries, and of their replies.
-fn transient_places(family: &Family) -> Vec<(String, Versions)> {
+fn transient_places(family: &KindDescriptor) -> Vec<(String, Versions)> {
     let (kind, mut places) = (family.name, Vec::new());
     for (role, entries) in [("command", &family.commands), ("query", &family.queries)] {
         for entry in entries {

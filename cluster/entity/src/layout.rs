@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::data::APPLICATION_RELEASE_MAX;
 use crate::kind::Form;
 use crate::names::type_name;
-use crate::registry::{Family, Outcome, Show, show};
+use crate::registry::{KindDescriptor, Outcome, Show, show};
 use crate::{Data, Refusal, Release};
 
 /// A type that is stored or sent by itself.
@@ -89,7 +89,7 @@ impl Layouts {
     }
 }
 
-impl Family {
+impl KindDescriptor {
     /// The layouts of all types that this kind stores or sends, without duplicates, ordered by name.
     pub fn layouts(&self) -> Vec<Layout> {
         let entries = self.commands.iter().chain(&self.queries).map(|it| it.layouts);

@@ -18,13 +18,13 @@ use crate::release::encoded_reply;
 use crate::search::Searchable;
 use crate::setting::Settings;
 pub use crate::tables::{Items, Rows, TableEntry, TableLike, TableSet};
-use crate::transaction::{Effects, Limit, Scope, Want};
+use crate::transaction::{Effects, Limit, RowRequest, TransactionScope};
 use crate::{Context, Data, DataError, Key, MaybeNew, Problem, Refusal, Release};
 
 /// Every kind that a node can run, by [`Kind::TAG`].
 #[derive(Debug, Default)]
 pub struct Registry {
-    kinds: BTreeMap<u16, Family>,
+    kinds: BTreeMap<u16, KindDescriptor>,
     pub(crate) catalog: Option<Catalog>,
     pub(crate) event_versions: Vec<(String, Versions)>,
     /// The event types and their subscriptions.
@@ -47,10 +47,10 @@ impl Registry {
     where
         E: Entity,
     {
-        self.insert(Family::of::<E>()).unwrap_or_else(|error| panic!("{error}"));
+        self.insert(KindDescriptor::of::<E>()).unwrap_or_else(|error| panic!("{error}"));
     }
 
-    pub(crate) fn insert(&mut self, family: Family) -> Result<(), ApplicationError> {
+    pub(crate) fn insert(&mut self, family: KindDescriptor) -> Result<(), ApplicationError> {
         let (kind, id) = (family.name.to_owned(), family.tag);
         if id == 0 || family.is_application && !APPLICATION_TAGS.contains(&id) {
             return Err(ApplicationError::IdReserved { kind, id });
@@ -80,7 +80,7 @@ impl Registry {
     }
 
     /// Finds a kind by its tag.
-    pub fn kind(&self, tag: u16) -> Option<&Family> {
+    pub fn kind(&self, tag: u16) -> Option<&KindDescriptor> {
         self.kinds.get(&tag)
     }
 
@@ -97,14 +97,14 @@ impl Registry {
     }
 
     /// All kinds in the order of their tags.
-    pub fn kinds(&self) -> impl Iterator<Item = &Family> {
+    pub fn kinds(&self) -> impl Iterator<Item = &KindDescriptor> {
         self.kinds.values()
     }
 }
 
 /// The type-erased descriptor of a kind.
 #[derive(Debug)]
-pub struct Family {
+pub struct KindDescriptor {
     /// [`Kind::NAME`]
     pub name: &'static str,
     /// [`Kind::TAG`]
@@ -140,7 +140,7 @@ pub struct Family {
 }
 
 /// Brings an entity into memory.
-pub type Load = fn(Option<&[u8]>) -> Result<Box<dyn Live>, DataError>;
+pub type Load = fn(Option<&[u8]>) -> Result<Box<dyn EntityActivation>, DataError>;
 
 /// The type-erased descriptor of a command or query.
 #[derive(Debug)]
@@ -205,12 +205,18 @@ impl Outcome {
 }
 
 /// An activation: one entity in memory.
-pub trait Live: Send {
+pub trait EntityActivation: Send {
     /// Runs the handler of `command`. It does not modify `self`: the changes are in `effects` and in the result.
-    fn run(&self, scope: &Scope<'_>, effects: &mut Effects, command: u16, body: &[u8]) -> Ran;
+    fn run(
+        &self,
+        scope: &TransactionScope<'_>,
+        effects: &mut Effects,
+        command: u16,
+        body: &[u8],
+    ) -> HandlerResult;
 
     /// Runs the handler of `query`.
-    fn ask(&self, scope: &Scope<'_>, query: u16, body: &[u8]) -> Ran;
+    fn ask(&self, scope: &TransactionScope<'_>, query: u16, body: &[u8]) -> HandlerResult;
 
     /// The head, encoded.
     fn head(&self, release: Release) -> Bytes;
@@ -219,20 +225,20 @@ pub trait Live: Send {
 /// Lets a test observe the handlers of all entities.
 pub trait Interceptor: std::fmt::Debug + Send + Sync {
     /// Wraps an entity that was brought into memory.
-    fn wrap(&self, kind: u16, entity: Box<dyn Live>) -> Box<dyn Live>;
+    fn wrap(&self, kind: u16, entity: Box<dyn EntityActivation>) -> Box<dyn EntityActivation>;
 }
 
 /// The result of running a handler.
-pub enum Ran {
+pub enum HandlerResult {
     /// The handler returned.
     Done {
         /// Its return value.
         outcome: Outcome,
         /// The new state of the entity, if its encoded head has changed.
-        changed: Option<Changed>,
+        changed: Option<ChangedState>,
     },
     /// It needs rows that are not in memory.
-    Miss(Want),
+    Miss(RowRequest),
     /// It reached a limit.
     Limit(Limit),
     /// It panicked with this message.
@@ -243,11 +249,11 @@ pub enum Ran {
 }
 
 /// A head that a command changed.
-pub struct Changed {
+pub struct ChangedState {
     /// The encoded head.
     pub head: Bytes,
     /// The entity with the new head.
-    pub live: Box<dyn Live>,
+    pub live: Box<dyn EntityActivation>,
 }
 
 /// The tag is unknown, or the body is not a value of the type that has it.
@@ -357,7 +363,7 @@ fn encoded<R: Data, F: Data>(result: Result<R, F>, release: Release) -> Outcome 
     }
 }
 
-impl Family {
+impl KindDescriptor {
     pub(crate) fn of<E>() -> Self
     where
         E: Entity,

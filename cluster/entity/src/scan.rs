@@ -6,7 +6,7 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use bytes::Bytes;
 
-use crate::transaction::{Effects, Order, Range, Read, State, Want};
+use crate::transaction::{Effects, Order, Range, Read, RowRequest, RowSource};
 
 /// Writes that one read of stored rows is merged with, beyond the number of rows that are wanted.
 const WINDOW_WRITES: usize = 32;
@@ -15,14 +15,14 @@ const WINDOW_WRITES: usize = 32;
 ///
 /// Without them, a loop that removes the first row of a table would pass all earlier removals each time.
 #[derive(Clone, Debug, Default)]
-pub struct Gaps(RefCell<BTreeMap<Vec<u8>, Vec<u8>>>);
+pub struct EmptyRanges(RefCell<BTreeMap<Vec<u8>, Vec<u8>>>);
 
 /// Reads a range, or returns the stored rows that must be fetched first.
 pub(crate) fn scan(
-    state: &dyn State,
+    state: &dyn RowSource,
     effects: &Effects,
     mut rest: Range,
-) -> Result<Vec<(Bytes, Bytes)>, Want> {
+) -> Result<Vec<(Bytes, Bytes)>, RowRequest> {
     let (mut rows, order) = (Vec::new(), rest.order);
     loop {
         effects.gaps.skip(&mut rest);
@@ -37,7 +37,7 @@ pub(crate) fn scan(
             Order::Up => (after(key), std::mem::replace(&mut window.to, after(key))),
             Order::Down => (std::mem::replace(&mut window.from, key.to_vec()), key.to_vec()),
         });
-        let Read::Ready(stored) = state.scan(&window) else { return Err(Want::Rows(window)) };
+        let Read::Ready(stored) = state.scan(&window) else { return Err(RowRequest::Rows(window)) };
         let begins_with_removal = matches!(written.first(), Some((_, None)));
         let mut found = overlay(stored, written.into_iter(), order, limit);
         if begins_with_removal {
@@ -74,7 +74,7 @@ fn after(key: &[u8]) -> Vec<u8> {
     [key, &[0]].concat()
 }
 
-impl Gaps {
+impl EmptyRanges {
     /// Notes that a key has a row.
     pub(crate) fn split_at(&mut self, key: &[u8]) {
         let before = self.0.get_mut().range_mut::<[u8], _>((Unbounded, Included(key))).next_back();
@@ -146,7 +146,7 @@ mod tests {
     /// Rows, and how many scans have read.
     struct Rows(BTreeMap<Bytes, Bytes>, Cell<usize>);
 
-    impl State for Rows {
+    impl RowSource for Rows {
         fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
             Read::Ready(self.0.get(key).cloned())
         }

@@ -8,7 +8,7 @@ use crate::application::{ApplicationError, Versions, versions};
 use crate::channel::{Audience, Verbatim};
 use crate::event::{Commands, Event, EventType, Subscription};
 use crate::kind::{APPLICATION_TAGS, Entity, Kind, Stream};
-use crate::registry::{Family, Registry};
+use crate::registry::{KindDescriptor, Registry};
 use crate::route::Of;
 use crate::search::Searchable;
 use crate::setting::SettingType;
@@ -27,7 +27,7 @@ pub struct Service {
     needed_services: Vec<&'static str>,
     /// The tags and names of the kinds of its channels and subscribers.
     needed_kinds: Vec<(u16, &'static str)>,
-    entities: Vec<fn() -> Family>,
+    entities: Vec<fn() -> KindDescriptor>,
     /// Events that it publishes.
     pub events: Vec<EventType>,
     event_versions: Vec<(String, Versions)>,
@@ -77,7 +77,7 @@ impl Service {
     where
         E: Entity,
     {
-        self.entities.push(Family::of::<E>);
+        self.entities.push(KindDescriptor::of::<E>);
         self.is_application |= E::IS_APPLICATION;
         self.labelled()
     }

@@ -16,7 +16,7 @@ use crate::limits::{
     SCAN_ROWS_MAX, WAKE_UPS_MAX,
 };
 use crate::scan::scan;
-pub use crate::scan::{Gaps, overlay};
+pub use crate::scan::{EmptyRanges, overlay};
 use crate::sealing::Sealer;
 use crate::setting::Settings;
 use crate::{Caller, Durability, Id, ProblemClass, Release, Time};
@@ -37,7 +37,7 @@ pub enum Part {
 }
 
 /// The rows of one entity, as they are before the transaction. Keys begin with a [`Part`].
-pub trait State {
+pub trait RowSource {
     /// Reads one row.
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>>;
     /// Reads the rows of a range.
@@ -85,16 +85,16 @@ pub enum Order {
 
 /// Why a handler was unwound.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Halt {
+pub enum UnwindReason {
     /// These rows are not in memory.
-    Miss(Want),
+    Miss(RowRequest),
     /// A limit was reached.
     Limit(Limit),
 }
 
 /// The rows to fetch. Keys begin with a [`Part`].
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Want {
+pub enum RowRequest {
     /// One row.
     Row(Vec<u8>),
     /// The rows of a range.
@@ -150,7 +150,7 @@ impl Limit {
 
 /// The environment of a transaction, which does not change during it.
 #[derive(Clone, Copy)]
-pub struct Scope<'a> {
+pub struct TransactionScope<'a> {
     /// The encoded key of the entity.
     pub key: &'a [u8],
     /// Whether the entity's state is committed.
@@ -168,7 +168,7 @@ pub struct Scope<'a> {
     /// Events and subscriptions.
     pub events: &'a Events,
     /// The rows before the transaction.
-    pub state: &'a dyn State,
+    pub state: &'a dyn RowSource,
 }
 
 /// The side effects of a handler, besides the change of its own state.
@@ -193,7 +193,7 @@ pub struct Effects {
     /// The part of `bytes` that is rows of tables.
     pub table_bytes: usize,
     /// Ranges that scans have found empty.
-    pub gaps: Gaps,
+    pub gaps: EmptyRanges,
     /// Whether [`BULK_BYTES_MAX`] is its limit.
     pub is_bulk: bool,
 }
@@ -226,7 +226,7 @@ pub struct WakeUp {
 
 /// One run of a handler.
 pub struct Transaction<'a> {
-    scope: &'a Scope<'a>,
+    scope: &'a TransactionScope<'a>,
     effects: &'a mut Effects,
     /// Reads and bulk writes of single rows until the next one that is a yield point.
     accesses_left: Cell<u8>,
@@ -234,7 +234,7 @@ pub struct Transaction<'a> {
 
 impl<'a> Transaction<'a> {
     /// Begins a run that notes in `effects` what it does.
-    pub fn new(scope: &'a Scope<'a>, effects: &'a mut Effects) -> Self {
+    pub fn new(scope: &'a TransactionScope<'a>, effects: &'a mut Effects) -> Self {
         Self { scope, effects, accesses_left: Cell::new(0) }
     }
 
@@ -291,7 +291,7 @@ impl<'a> Transaction<'a> {
 
     pub(crate) fn yield_point(&self) {
         if self.scope.state.should_yield() {
-            halt(Halt::Miss(Want::Row(Vec::new())));
+            halt(UnwindReason::Miss(RowRequest::Row(Vec::new())));
         }
     }
 
@@ -310,7 +310,7 @@ impl<'a> Transaction<'a> {
         }
         match self.scope.state.get(key) {
             Read::Ready(row) => row,
-            Read::Miss => halt(Halt::Miss(Want::Row(key.to_vec()))),
+            Read::Miss => halt(UnwindReason::Miss(RowRequest::Row(key.to_vec()))),
         }
     }
 
@@ -350,7 +350,8 @@ impl<'a> Transaction<'a> {
     ) -> Vec<(Bytes, Bytes)> {
         self.yield_point();
         let range = Range { from, to, order, limit: limit.min(SCAN_ROWS_MAX) };
-        scan(self.scope.state, self.effects, range).unwrap_or_else(|it| halt(Halt::Miss(it)))
+        scan(self.scope.state, self.effects, range)
+            .unwrap_or_else(|it| halt(UnwindReason::Miss(it)))
     }
 
     pub(crate) fn last(&self, stream: u8) -> Offset {
@@ -437,7 +438,7 @@ impl<'a> Transaction<'a> {
 
     fn stop_if_ephemeral(&self) {
         if self.scope.durability == Durability::Ephemeral {
-            halt(Halt::Limit(Limit::Ephemeral));
+            halt(UnwindReason::Limit(Limit::Ephemeral));
         }
     }
 }
@@ -456,7 +457,7 @@ fn item_key(stream: u8, offset: Offset) -> Vec<u8> {
 
 fn stop_above(limit: usize, value: usize, which: Limit) {
     if value > limit {
-        halt(Halt::Limit(which));
+        halt(UnwindReason::Limit(which));
     }
 }
 
@@ -466,6 +467,6 @@ compile_error!(
 );
 
 /// Unwinds the handler. Not a panic: no hook runs, nothing is printed.
-fn halt(why: Halt) -> ! {
+fn halt(why: UnwindReason) -> ! {
     resume_unwind(Box::new(why))
 }

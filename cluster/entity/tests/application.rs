@@ -9,10 +9,10 @@ use bytes::Bytes;
 use roost::application::{Application, ApplicationError, Catalog};
 use roost::operation::Done;
 use roost::prelude::*;
-use roost::registry::{Outcome, Ran};
+use roost::registry::{HandlerResult, Outcome};
 use roost::service::try_registry;
 use roost::storable::Storable;
-use roost::transaction::{Effects, Limit, Range, Read, Scope, State};
+use roost::transaction::{Effects, Limit, Range, Read, RowSource, TransactionScope};
 use roost::{Command, Data, DataError, Durability, Kind, Release};
 
 #[data]
@@ -143,7 +143,7 @@ fn code<T>(result: Result<T, ApplicationError>) -> &'static str {
 
 struct NoRows;
 
-impl State for NoRows {
+impl RowSource for NoRows {
     fn get(&self, _: &[u8]) -> Read<Option<Bytes>> {
         Read::Ready(None)
     }
@@ -154,13 +154,18 @@ impl State for NoRows {
 }
 
 /// Runs a command on an empty cart, in a cluster that is finalized for a release of the application.
-fn run<C: Command>(release: u16, command: &C) -> Ran {
+fn run<C: Command>(release: u16, command: &C) -> HandlerResult {
     run_on(second(), &NoRows, release, command)
 }
 
-fn run_on<C: Command>(service: Service, state: &dyn State, release: u16, command: &C) -> Ran {
+fn run_on<C: Command>(
+    service: Service,
+    state: &dyn RowSource,
+    release: u16,
+    command: &C,
+) -> HandlerResult {
     let registry = try_registry(&[service]).unwrap();
-    let scope = Scope {
+    let scope = TransactionScope {
         key: &[],
         durability: Durability::Durable,
         caller: &Caller::Anyone,
@@ -176,8 +181,8 @@ fn run_on<C: Command>(service: Service, state: &dyn State, release: u16, command
 }
 
 /// The reply and the new head.
-fn committed(ran: Ran) -> (Bytes, Bytes) {
-    let Ran::Done { outcome: Outcome::Reply(reply), changed: Some(changed) } = ran else {
+fn committed(ran: HandlerResult) -> (Bytes, Bytes) {
+    let HandlerResult::Done { outcome: Outcome::Reply(reply), changed: Some(changed) } = ran else {
         panic!("the command has changed nothing")
     };
     (reply, changed.head)
@@ -194,7 +199,7 @@ fn a_new_field_is_refused_until_it_can_be_kept() {
     assert_eq!(CartV1::decode(&head), Ok(CartV1 { prices: [(Sku("tea".into()), 1.5)].into() }));
     assert!(CartV1::decode(&committed(run(1, &add("tea", f64::NAN))).1).is_ok());
 
-    assert!(matches!(run(1, &Note("gift".into())), Ran::Malformed));
+    assert!(matches!(run(1, &Note("gift".into())), HandlerResult::Malformed));
     assert_eq!(Cart::decode(&committed(run(2, &Note("gift".into()))).1).unwrap().note, "gift");
 }
 
@@ -243,13 +248,20 @@ fn discriminants_are_part_of_a_layout() {
 
 #[test]
 fn defects_of_an_actor_do_not_reach_the_executor() {
-    assert!(matches!(run(1, &add("poison", 1.0)), Ran::Panicked(it) if it == "a defect"));
+    assert!(matches!(run(1, &add("poison", 1.0)), HandlerResult::Panicked(it) if it == "a defect"));
     assert!(
-        matches!(run(2, &add("tea", f64::NEG_INFINITY)), Ran::Panicked(it) if it.contains("JSON"))
+        matches!(run(2, &add("tea", f64::NEG_INFINITY)), HandlerResult::Panicked(it) if it.contains("JSON"))
     );
-    assert!(matches!(run(2, &Scribble {}), Ran::Panicked(it) if it.contains("list lines in")));
-    assert!(matches!(run(2, &Recount {}), Ran::Panicked(it) if it.contains("at most 1000 rows")));
-    assert!(matches!(run(2, &add(&"a".repeat(70_000), 1.0)), Ran::Limit(Limit::HeadBytes)));
+    assert!(
+        matches!(run(2, &Scribble {}), HandlerResult::Panicked(it) if it.contains("list lines in"))
+    );
+    assert!(
+        matches!(run(2, &Recount {}), HandlerResult::Panicked(it) if it.contains("at most 1000 rows"))
+    );
+    assert!(matches!(
+        run(2, &add(&"a".repeat(70_000), 1.0)),
+        HandlerResult::Limit(Limit::HeadBytes)
+    ));
 
     let head = CartV1 { prices: [(Sku("poison".into()), 1.0)].into() }.encoded(Release::NEWEST);
     let registry = try_registry(&[second()]).unwrap();
@@ -261,7 +273,7 @@ fn defects_of_an_actor_do_not_reach_the_executor() {
 /// The rows of a run that has used up its time.
 struct Late;
 
-impl State for Late {
+impl RowSource for Late {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         NoRows.get(key)
     }
@@ -294,8 +306,8 @@ impl Importer {
 #[test]
 fn a_bulk_write_is_a_yield_point() {
     let service = || Service::new("imports").entity::<Importer>();
-    assert!(matches!(run_on(service(), &NoRows, 1, &Fill {}), Ran::Done { .. }));
-    assert!(matches!(run_on(service(), &Late, 1, &Fill {}), Ran::Miss(_)));
+    assert!(matches!(run_on(service(), &NoRows, 1, &Fill {}), HandlerResult::Done { .. }));
+    assert!(matches!(run_on(service(), &Late, 1, &Fill {}), HandlerResult::Miss(_)));
 }
 
 #[test]

@@ -3,10 +3,10 @@
 
 use bytes::Bytes;
 use entity::operation::{NOT_FINALIZED, Step, not_finalized};
-use entity::registry::{Outcome, Ran};
+use entity::registry::{HandlerResult, Outcome};
 use entity::route::{Input, Of};
 use entity::service::registry;
-use entity::transaction::{Effects, Range, Read, Scope, State};
+use entity::transaction::{Effects, Range, Read, RowSource, TransactionScope};
 use entity::{
     Caller, Command, Context, Data, Durability, Entity, Handle, Kind, Method, Never, Operating,
     Operation, ProblemClass, Release, Route, Service, Stop, Time, contract, data, event,
@@ -82,7 +82,7 @@ impl Operation for LockUp {
 
 struct NoRows;
 
-impl State for NoRows {
+impl RowSource for NoRows {
     fn get(&self, _: &[u8]) -> Read<Option<Bytes>> {
         Read::Ready(None)
     }
@@ -96,7 +96,7 @@ impl State for NoRows {
 fn run<C: Command>(release: Release, command: &C) -> (bool, [usize; 3]) {
     let service = Service::new("house").entity::<Door>().publishes::<Opened>();
     let registry = registry(&[service.publishes::<Creaked>().on(|_: &Opened| vec![(4, Lock {})])]);
-    let scope = Scope {
+    let scope = TransactionScope {
         key: &[],
         durability: Durability::Durable,
         caller: &Caller::Anyone,
@@ -109,7 +109,9 @@ fn run<C: Command>(release: Release, command: &C) -> (bool, [usize; 3]) {
     };
     let (door, mut effects) = ((registry.kind(Doors::TAG).unwrap().load)(None), Effects::default());
     let ran = door.unwrap().run(&scope, &mut effects, C::TAG, &command.encoded(release));
-    let Ran::Done { outcome: Outcome::Reply(reply), .. } = ran else { panic!("it has no reply") };
+    let HandlerResult::Done { outcome: Outcome::Reply(reply), .. } = ran else {
+        panic!("it has no reply")
+    };
     let counts = [effects.messages.len(), effects.wake_ups.len(), effects.events.len()];
     (bool::decode(&reply).unwrap(), counts)
 }

@@ -15,7 +15,7 @@ use crate::library;
 
 struct Client(foundationdb::Database);
 
-struct Open(foundationdb::Transaction);
+struct FdbTransaction(foundationdb::Transaction);
 
 /// Opens the database of a cluster file. It does not wait for a server.
 ///
@@ -50,11 +50,11 @@ impl Database for Client {
         for option in [TransactionOption::ReadYourWritesDisable, timeout].into_iter().chain(batch) {
             transaction.set_option(option).map_err(code)?;
         }
-        Ok(Box::new(Open(transaction)))
+        Ok(Box::new(FdbTransaction(transaction)))
     }
 }
 
-impl Transaction for Open {
+impl Transaction for FdbTransaction {
     fn read(
         &self,
         range: &Range,

@@ -14,14 +14,14 @@ const ENTRY_BYTES: usize = 160;
 
 /// Rows, evicted by the clock algorithm.
 #[derive(Default)]
-pub(crate) struct Cache {
-    entries: BTreeMap<Bytes, Entry>,
+pub(crate) struct FdbRowCache {
+    entries: BTreeMap<Bytes, FdbCacheEntry>,
     bytes: usize,
     /// Where eviction goes on.
     hand: Bytes,
 }
 
-struct Entry {
+struct FdbCacheEntry {
     /// A miss only marks where a known gap ends.
     row: Read<Option<Bytes>>,
     /// Whether it is known that no row lies between this entry and the next.
@@ -29,7 +29,7 @@ struct Entry {
     is_used: bool,
 }
 
-impl Cache {
+impl FdbRowCache {
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -121,17 +121,17 @@ impl Cache {
     }
 
     fn insert(&mut self, key: Bytes, row: Read<Option<Bytes>>, is_gap_empty: bool) {
-        let (entry, key_bytes) = (Entry { row, is_gap_empty, is_used: false }, key.len());
+        let (entry, key_bytes) = (FdbCacheEntry { row, is_gap_empty, is_used: false }, key.len());
         self.bytes += key_bytes + entry.bytes();
         self.bytes -= self.entries.insert(key, entry).map_or(0, |old| key_bytes + old.bytes());
     }
 
-    fn remove(&mut self, key: &[u8]) -> Option<Entry> {
+    fn remove(&mut self, key: &[u8]) -> Option<FdbCacheEntry> {
         self.entries.remove(key).inspect(|old| self.bytes -= key.len() + old.bytes())
     }
 }
 
-impl Entry {
+impl FdbCacheEntry {
     fn read(&mut self) -> Read<Option<Bytes>> {
         self.is_used = true;
         self.row.clone()
@@ -152,7 +152,7 @@ mod tests {
 
     #[test]
     fn it_tells_the_truth_or_misses() {
-        let (mut chance, mut cache) = (Rng::of(1, "cache"), Cache::default());
+        let (mut chance, mut cache) = (Rng::of(1, "cache"), FdbRowCache::default());
         let (mut truth, mut hits) = (BTreeMap::<Bytes, Bytes>::new(), 0);
         for step in 0..50_000_u32 {
             let [from, to] = [(); 2].map(|()| Bytes::from(vec![chance.below(24).to_le_bytes()[0]]));

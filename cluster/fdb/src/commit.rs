@@ -17,7 +17,7 @@ use crate::store::{Fdb, read_head};
 pub(crate) const BATCH_BYTES: usize = 1_000_000;
 
 /// The attempts at committing some records.
-struct Commit<'a> {
+struct CommitAttempts<'a> {
     fdb: &'a Fdb,
     keys: Keys,
     records: &'a [Record],
@@ -61,7 +61,8 @@ impl Fdb {
     /// Commits records, as far as each is the next one. Yields the end of each.
     pub async fn commit(&self, shard: ShardId, records: &[Record]) -> Vec<Completion> {
         let (keys, mut retry) = (self.keys(shard), self.retry());
-        let mut commit = Commit { fdb: self, keys, records, is_in_doubt: false, is_logged: false };
+        let mut commit =
+            CommitAttempts { fdb: self, keys, records, is_in_doubt: false, is_logged: false };
         loop {
             match commit.attempt().await {
                 Ok(Some(ends)) => return ends,
@@ -76,7 +77,7 @@ impl Fdb {
     }
 }
 
-impl Commit<'_> {
+impl CommitAttempts<'_> {
     /// Yields none if it has only written the log.
     async fn attempt(&mut self) -> Result<Option<Vec<Completion>>, Error> {
         let (began, transaction, keys) = (Instant::now(), self.fdb.begin()?, &self.keys);

@@ -6,17 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::{Completion, Fetched, Ledger};
+use cluster::ledger::{Completion, FetchResult, Ledger};
 use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
-use entity::transaction::{self, Range, Read, State as _, Want};
+use entity::transaction::{self, Range, Read, RowRequest, RowSource as _};
 use tasks::{NodeContext, Offload, Shared};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
 
-use crate::cache::Cache;
+use crate::cache::FdbRowCache;
 use crate::commit::BATCH_BYTES;
-use crate::reads::{self, Fetch, Job, Reader};
+use crate::reads::{self, FdbReadJob, FetchReceiver, PendingFetch};
 use crate::store::Fdb;
 
 /// Interval at which [`FdbLedger::with_heartbeat`] reads the fence.
@@ -29,38 +29,38 @@ const PREFETCHED_MAX: usize = 2_048;
 pub struct FdbLedger {
     rows: CachedRows,
     /// Bounded by the executor's records in flight.
-    orders: mpsc::UnboundedSender<Order>,
+    orders: mpsc::UnboundedSender<FdbWriteRequest>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 /// The committed rows that a ledger has in memory. Clones share state.
 #[derive(Clone)]
 struct CachedRows {
-    shard: Arc<Shard>,
+    shard: Arc<FdbShard>,
     /// Bounded by the executor's queue. Each has the activation that has asked.
-    jobs: mpsc::UnboundedSender<(u64, Job)>,
+    jobs: mpsc::UnboundedSender<(u64, FdbReadJob)>,
     /// Whether a read waits for the rows that are not.
     waits: bool,
 }
 
-enum Order {
+enum FdbWriteRequest {
     Claim,
     Commit(Record),
 }
 
 /// What a ledger shares with its tasks.
-pub(crate) struct Shard {
+pub(crate) struct FdbShard {
     pub(crate) fdb: Fdb,
     pub(crate) id: ShardId,
-    pub(crate) state: Shared<State>,
+    pub(crate) state: Shared<FdbShardState>,
     news: Arc<Notify>,
 }
 
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct FdbShardState {
     /// The activation, and its last record that has committed.
     pub(crate) fence: Fence,
-    pub(crate) cache: Cache,
+    pub(crate) cache: FdbRowCache,
     /// The records that have committed since a round of reads began, while there is one: its pages may lack them.
     pub(crate) missed: Option<Vec<Record>>,
     completions: VecDeque<Completion>,
@@ -72,7 +72,7 @@ impl FdbLedger {
     /// The ledger of a shard. Nothing is asked of the database before the claim.
     pub fn new(fdb: Fdb, id: ShardId, context: &NodeContext) -> Self {
         fdb.note(|it| it.ledgers += 1);
-        let shard = Arc::new(Shard { fdb, id, state: Shared::default(), news: Arc::default() });
+        let shard = Arc::new(FdbShard { fdb, id, state: Shared::default(), news: Arc::default() });
         let ((orders, ordered), (jobs, asked)) =
             (mpsc::unbounded_channel(), mpsc::unbounded_channel());
         let tasks = vec![
@@ -91,7 +91,7 @@ impl FdbLedger {
             loop {
                 clock.sleep(HEARTBEAT).await;
                 let activation = shard.state.with(|it| it.fence.activation);
-                if activation > 0 && jobs.send((activation, Job::Heartbeat)).is_err() {
+                if activation > 0 && jobs.send((activation, FdbReadJob::Heartbeat)).is_err() {
                     return;
                 }
             }
@@ -106,11 +106,11 @@ impl FdbLedger {
 
     /// Its committed rows, for other threads. In a pool a read waits for the database, because a handler that starts again
     /// after each miss takes quadratic time.
-    pub fn rows(&self, threads: &Offload) -> impl transaction::State + Send + Sync + use<> {
+    pub fn rows(&self, threads: &Offload) -> impl transaction::RowSource + Send + Sync + use<> {
         CachedRows { waits: threads.is_pool(), ..self.rows.clone() }
     }
 
-    fn order(&self, order: Order) {
+    fn order(&self, order: FdbWriteRequest) {
         if self.orders.send(order).is_err() {
             self.rows.shard.complete([Completion::Unreadable]);
         }
@@ -119,13 +119,13 @@ impl FdbLedger {
 
 impl CachedRows {
     /// None if it may not wait, or the activation has ended.
-    fn wait_for(&self, want: impl FnOnce() -> Want) -> Option<Fetched> {
+    fn wait_for(&self, want: impl FnOnce() -> RowRequest) -> Option<FetchResult> {
         let (sender, fetched) = self.waits.then(oneshot::channel)?;
-        self.ask(Job::Fetch(Fetch::new(Reader::Thread(sender), want())));
+        self.ask(FdbReadJob::Fetch(PendingFetch::new(FetchReceiver::Thread(sender), want())));
         fetched.blocking_recv().ok()
     }
 
-    fn ask(&self, job: Job) {
+    fn ask(&self, job: FdbReadJob) {
         let activation = self.shard.state.with(|it| it.fence.activation);
         if self.jobs.send((activation, job)).is_err() {
             self.shard.complete([Completion::Unreadable]);
@@ -133,11 +133,11 @@ impl CachedRows {
     }
 }
 
-impl transaction::State for CachedRows {
+impl transaction::RowSource for CachedRows {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         let cached = self.shard.state.with(|it| it.cache.get(key));
         if cached == Read::Miss
-            && let Some(Fetched::Row(row)) = self.wait_for(|| Want::Row(key.into()))
+            && let Some(FetchResult::Row(row)) = self.wait_for(|| RowRequest::Row(key.into()))
         {
             return Read::Ready(row);
         }
@@ -147,7 +147,7 @@ impl transaction::State for CachedRows {
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
         let cached = self.shard.state.with(|it| it.cache.scan(range));
         if cached == Read::Miss
-            && let Some(Fetched::Rows(rows)) = self.wait_for(|| Want::Rows(range.clone()))
+            && let Some(FetchResult::Rows(rows)) = self.wait_for(|| RowRequest::Rows(range.clone()))
         {
             return Read::Ready(rows);
         }
@@ -158,12 +158,15 @@ impl transaction::State for CachedRows {
         let is_missing =
             |key: &Vec<u8>| self.shard.state.with(|it| it.cache.get(key)) == Read::Miss;
         for key in keys.filter(is_missing).take(PREFETCHED_MAX) {
-            self.ask(Job::Fetch(Fetch::new(Reader::Cache, Want::Row(key))));
+            self.ask(FdbReadJob::Fetch(PendingFetch::new(
+                FetchReceiver::Cache,
+                RowRequest::Row(key),
+            )));
         }
     }
 }
 
-impl Shard {
+impl FdbShard {
     /// Hands completions to the executor, and keeps the cache within its share of the budget.
     pub(crate) fn complete(&self, completions: impl IntoIterator<Item = Completion>) {
         self.state.with(|state| {
@@ -179,7 +182,7 @@ impl Shard {
         let claimed = self.fdb.claim(self.id, token).await;
         self.complete([claimed.map_or(Completion::NotClaimed, |at| {
             let activation = at.fence.activation;
-            self.state.with(|it| (it.fence, it.cache) = (at.fence, Cache::default()));
+            self.state.with(|it| (it.fence, it.cache) = (at.fence, FdbRowCache::default()));
             Completion::Claimed { activation, time: at.time }
         })]);
     }
@@ -199,21 +202,27 @@ impl Shard {
     }
 }
 
-impl Drop for Shard {
+impl Drop for FdbShard {
     fn drop(&mut self) {
         let bytes = self.state.with(|it| it.counted_bytes);
         self.fdb.note(|it| (it.ledgers, it.cache_bytes) = (it.ledgers - 1, it.cache_bytes - bytes));
     }
 }
 
-async fn write(shard: Arc<Shard>, mut orders: mpsc::UnboundedReceiver<Order>, mut token: u64) {
+async fn write(
+    shard: Arc<FdbShard>,
+    mut orders: mpsc::UnboundedReceiver<FdbWriteRequest>,
+    mut token: u64,
+) {
     let mut next = orders.recv().await;
     while let Some(order) = next.take() {
-        if let Order::Commit(first) = order {
+        if let FdbWriteRequest::Commit(first) = order {
             let (mut bytes, mut records) = (first.bytes(), vec![first]);
             while next.is_none() {
                 match orders.try_recv() {
-                    Ok(Order::Commit(record)) if bytes + record.bytes() <= BATCH_BYTES => {
+                    Ok(FdbWriteRequest::Commit(record))
+                        if bytes + record.bytes() <= BATCH_BYTES =>
+                    {
                         bytes += record.bytes();
                         records.push(record);
                     }
@@ -234,15 +243,15 @@ async fn write(shard: Arc<Shard>, mut orders: mpsc::UnboundedReceiver<Order>, mu
 
 impl Ledger for FdbLedger {
     fn claim(&mut self) {
-        self.order(Order::Claim);
+        self.order(FdbWriteRequest::Claim);
     }
 
     fn commit(&mut self, record: Record) {
-        self.order(Order::Commit(record));
+        self.order(FdbWriteRequest::Commit(record));
     }
 
     fn barrier(&mut self, ticket: u64) {
-        self.rows.ask(Job::Barrier(ticket));
+        self.rows.ask(FdbReadJob::Barrier(ticket));
     }
 
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
@@ -253,8 +262,8 @@ impl Ledger for FdbLedger {
         self.rows.scan(range)
     }
 
-    fn fetch(&mut self, ticket: u64, want: Want) {
-        self.rows.ask(Job::Fetch(Fetch::new(Reader::Executor(ticket), want)));
+    fn fetch(&mut self, ticket: u64, want: RowRequest) {
+        self.rows.ask(FdbReadJob::Fetch(PendingFetch::new(FetchReceiver::Executor(ticket), want)));
     }
 
     fn prefetch(&self, keys: &mut dyn Iterator<Item = Bytes>) {

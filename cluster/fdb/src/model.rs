@@ -32,7 +32,7 @@ const VERSION_AGE_MAX: Duration = Duration::from_secs(5);
 
 /// Latencies and faults of the simulated database.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Weather {
+pub struct FdbFaults {
     /// How long a read takes. The first of a transaction takes twice that, with its read version.
     pub read: Duration,
     /// How long a commit takes.
@@ -47,13 +47,13 @@ pub struct Weather {
 
 /// A database. Clones share state.
 #[derive(Clone)]
-pub struct Model(Arc<Shared<State>>);
+pub struct Model(Arc<Shared<FdbModelState>>);
 
 /// Gets the shard, the activation and the records of each claim and commit.
 type Watcher = Box<dyn Fn(ShardId, u64, Vec<Record>) + Send>;
 
-struct State {
-    weather: Weather,
+struct FdbModelState {
+    weather: FdbFaults,
     /// The wait for a read version.
     delay: Duration,
     chance: SmallRng,
@@ -63,43 +63,51 @@ struct State {
     /// The last version that has conflicted on each key.
     guards: BTreeMap<Vec<u8>, u64>,
     /// Commits by when they land.
-    under_way: Vec<(Instant, Commit)>,
+    under_way: Vec<(Instant, ModelCommit)>,
     watched: Option<(Vec<Keys>, Watcher)>,
 }
 
-struct Commit {
-    read: Reading,
+struct ModelCommit {
+    read: ModelReadState,
     mutations: Vec<Mutation>,
     guard: Vec<u8>,
     result: oneshot::Sender<Result<(), Error>>,
 }
 
 #[derive(Default)]
-struct Reading {
+struct ModelReadState {
     version: Option<(u64, Instant)>,
     conflicts: Vec<Range>,
 }
 
-struct Open {
+struct ModelTransaction {
     model: Model,
     /// When it gets a read version.
     admitted_at: Instant,
     deadline: Instant,
-    read: Shared<Reading>,
+    read: Shared<ModelReadState>,
 }
 
 impl Model {
     /// An empty database.
-    pub fn new(seed: u64, weather: Weather) -> Self {
+    pub fn new(seed: u64, weather: FdbFaults) -> Self {
         let (delay, values, guards, under_way, watched) = Default::default();
         let chance = SmallRng::seed_from_u64(seed);
-        let state =
-            State { weather, delay, chance, version: 0, values, guards, under_way, watched };
+        let state = FdbModelState {
+            weather,
+            delay,
+            chance,
+            version: 0,
+            values,
+            guards,
+            under_way,
+            watched,
+        };
         Self(Arc::new(Shared::new(state)))
     }
 
     /// Changes how it behaves.
-    pub fn set(&self, weather: Weather) {
+    pub fn set(&self, weather: FdbFaults) {
         self.0.with(|it| it.weather = weather);
     }
 
@@ -120,7 +128,7 @@ impl Model {
     }
 
     /// Lands the commits that are due, and then does some work.
-    fn now<T>(&self, work: impl FnOnce(&mut State) -> T) -> T {
+    fn now<T>(&self, work: impl FnOnce(&mut FdbModelState) -> T) -> T {
         self.0.with(|state| {
             state.under_way.sort_by_key(|it| it.0);
             let due = state.under_way.partition_point(|it| it.0 <= Instant::now());
@@ -134,7 +142,7 @@ impl Model {
     }
 }
 
-impl State {
+impl FdbModelState {
     fn fails(&mut self) -> bool {
         self.chance.random_range(0..1_000) < self.weather.failures
     }
@@ -165,7 +173,7 @@ impl State {
     fn land(
         &mut self,
         at: Instant,
-        Commit { read, mutations, guard, .. }: &Commit,
+        ModelCommit { read, mutations, guard, .. }: &ModelCommit,
     ) -> Result<(), Error> {
         if let Some((version, since)) = read.version {
             let mut guards = read
@@ -225,7 +233,7 @@ impl Database for Model {
         if priority == Priority::Batch && !delay.is_zero() {
             return Err(Error::BATCH_THROTTLED);
         }
-        Ok(Box::new(Open {
+        Ok(Box::new(ModelTransaction {
             model: self.clone(),
             admitted_at: Instant::now() + delay,
             deadline: Instant::now() + timeout,
@@ -234,7 +242,7 @@ impl Database for Model {
     }
 }
 
-impl Open {
+impl ModelTransaction {
     /// Yields a result after some time, unless the transaction times out first.
     async fn after<T>(&self, time: Duration, result: Result<T, Error>) -> Result<T, Error> {
         let is_away = result.as_ref().is_err_and(|it| *it == Error::TIMED_OUT);
@@ -244,7 +252,7 @@ impl Open {
     }
 }
 
-impl Transaction for Open {
+impl Transaction for ModelTransaction {
     fn read(
         &self,
         range: &Range,
@@ -281,7 +289,7 @@ impl Transaction for Open {
         guard: Vec<u8>,
     ) -> BoxFuture<'static, Result<(), Error>> {
         let ((result, mut landed), too_large) = (oneshot::channel(), too_large(&mutations));
-        let commit = Commit { read: self.read.with(std::mem::take), mutations, guard, result };
+        let commit = ModelCommit { read: self.read.with(std::mem::take), mutations, guard, result };
         let (time, told) = self.model.now(|state| {
             let usual = state.weather.commit;
             let late = Duration::from_millis(state.chance.random_range(0..6_000));

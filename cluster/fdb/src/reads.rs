@@ -6,13 +6,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use cluster::ledger::{Completion, Fetched};
+use cluster::ledger::{Completion, FetchResult};
 use cluster::record::Fence;
-use entity::transaction::{Order, Range, Read, Want};
+use entity::transaction::{Order, Range, Read, RowRequest};
 use futures::future::{try_join, try_join_all};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::ledger::{Shard, State};
+use crate::ledger::{FdbShard, FdbShardState};
 use crate::port::{Error, Isolation, Page, Row};
 use crate::store::{END, PAGE_BYTES, read_head, read_rows, rest};
 
@@ -28,23 +28,23 @@ const HINT_AHEAD: (usize, usize) = (4, 1 << 10);
 /// So many times the wanted rows of a range are read: its reader often comes back for more.
 const RANGE_AHEAD: usize = 4;
 
-pub(crate) enum Job {
+pub(crate) enum FdbReadJob {
     Barrier(u64),
     /// A barrier that only tells when it fails.
     Heartbeat,
-    Fetch(Fetch),
+    Fetch(PendingFetch),
 }
 
 /// The receiver of fetched rows.
-pub(crate) enum Reader {
+pub(crate) enum FetchReceiver {
     Cache,
     /// Under this ticket.
     Executor(u64),
-    Thread(oneshot::Sender<Fetched>),
+    Thread(oneshot::Sender<FetchResult>),
 }
 
-impl Reader {
-    fn give(self, rows: Fetched) -> Option<Completion> {
+impl FetchReceiver {
+    fn give(self, rows: FetchResult) -> Option<Completion> {
         match self {
             Self::Cache => {}
             Self::Executor(ticket) => return Some(Completion::Fetched { ticket, rows }),
@@ -54,8 +54,8 @@ impl Reader {
     }
 }
 
-pub(crate) struct Fetch {
-    reader: Reader,
+pub(crate) struct PendingFetch {
+    reader: FetchReceiver,
     /// The key, if one row is wanted.
     key: Option<Vec<u8>>,
     /// What is still to be read.
@@ -63,20 +63,20 @@ pub(crate) struct Fetch {
     rows: Vec<Row>,
 }
 
-impl Fetch {
-    pub(crate) fn new(reader: Reader, want: Want) -> Self {
+impl PendingFetch {
+    pub(crate) fn new(reader: FetchReceiver, want: RowRequest) -> Self {
         let (key, rest) = match want {
-            Want::Row(key) => (
+            RowRequest::Row(key) => (
                 Some(key.clone()),
                 Range { from: key, to: END.to_vec(), order: Order::Up, limit: 1 },
             ),
-            Want::Rows(range) => (None, range),
+            RowRequest::Rows(range) => (None, range),
         };
         Self { reader, key, rest, rows: Vec::new() }
     }
 
     /// Takes a page in, and says whether that was the last.
-    fn take(&mut self, mut page: Page, state: &mut State) -> bool {
+    fn take(&mut self, mut page: Page, state: &mut FdbShardState) -> bool {
         page.has_more &= !probe::mutant!(ShortPageEndsRange);
         let (Range { from, to, order, limit }, unread) = (&self.rest, rest(&self.rest, &page.rows));
         match (page.has_more, order) {
@@ -91,15 +91,20 @@ impl Fetch {
 
     fn end(self) -> Option<Completion> {
         let rows = match self.key {
-            Some(key) => Fetched::Row(self.rows.into_iter().find(|it| it.0 == key).map(|it| it.1)),
-            None => Fetched::Rows(self.rows),
+            Some(key) => {
+                FetchResult::Row(self.rows.into_iter().find(|it| it.0 == key).map(|it| it.1))
+            }
+            None => FetchResult::Rows(self.rows),
         };
         self.reader.give(rows)
     }
 }
 
 /// Serves jobs, each with the activation that has asked.
-pub(crate) async fn run(shard: Arc<Shard>, mut jobs: mpsc::UnboundedReceiver<(u64, Job)>) {
+pub(crate) async fn run(
+    shard: Arc<FdbShard>,
+    mut jobs: mpsc::UnboundedReceiver<(u64, FdbReadJob)>,
+) {
     let (mut waiting, mut width, mut retry, mut last) =
         (VecDeque::new(), ROUND_JOBS_MAX, None, None);
     loop {
@@ -112,7 +117,7 @@ pub(crate) async fn run(shard: Arc<Shard>, mut jobs: mpsc::UnboundedReceiver<(u6
         if round.is_empty() {
             continue;
         }
-        let is_barrier = |it: &(u64, Job)| !matches!(it.1, Job::Fetch(_));
+        let is_barrier = |it: &(u64, FdbReadJob)| !matches!(it.1, FdbReadJob::Fetch(_));
         let read = match last
             .filter(|_| round.iter().all(is_barrier) && probe::mutant!(BarrierVersionOld))
         {
@@ -141,18 +146,26 @@ pub(crate) async fn run(shard: Arc<Shard>, mut jobs: mpsc::UnboundedReceiver<(u6
 }
 
 /// Takes the jobs of the next round. Rows that earlier rounds have read ahead are served at once.
-fn begin(shard: &Shard, waiting: &mut VecDeque<(u64, Job)>, width: usize) -> Vec<(u64, Job)> {
+fn begin(
+    shard: &FdbShard,
+    waiting: &mut VecDeque<(u64, FdbReadJob)>,
+    width: usize,
+) -> Vec<(u64, FdbReadJob)> {
     let (mut round, mut ends) = (Vec::new(), Vec::new());
     shard.state.with(|state| {
         while round.len() < width
             && let Some(job) = waiting.pop_front()
         {
             match job {
-                (_, Job::Fetch(fetch)) => match fetch.key.as_ref().map(|it| state.cache.get(it)) {
-                    Some(Read::Ready(row)) => ends.extend(fetch.reader.give(Fetched::Row(row))),
-                    Some(Read::Miss) | None => round.push((job.0, Job::Fetch(fetch))),
-                },
-                (_, Job::Barrier(_) | Job::Heartbeat) => round.push(job),
+                (_, FdbReadJob::Fetch(fetch)) => {
+                    match fetch.key.as_ref().map(|it| state.cache.get(it)) {
+                        Some(Read::Ready(row)) => {
+                            ends.extend(fetch.reader.give(FetchResult::Row(row)));
+                        }
+                        Some(Read::Miss) | None => round.push((job.0, FdbReadJob::Fetch(fetch))),
+                    }
+                }
+                (_, FdbReadJob::Barrier(_) | FdbReadJob::Heartbeat) => round.push(job),
             }
         }
         state.missed = (!round.is_empty()).then(Vec::new);
@@ -164,15 +177,15 @@ fn begin(shard: &Shard, waiting: &mut VecDeque<(u64, Job)>, width: usize) -> Vec
 }
 
 /// The fence, and a page for each fetch.
-async fn read(shard: &Shard, round: &[(u64, Job)]) -> Result<(Fence, Vec<Page>), Error> {
+async fn read(shard: &FdbShard, round: &[(u64, FdbReadJob)]) -> Result<(Fence, Vec<Page>), Error> {
     let committed = shard.state.with(|it| it.fence);
     let (transaction, keys) = (shard.fdb.begin()?, shard.fdb.keys(shard.id));
     let mut ranges = Vec::new();
     for (_, job) in round {
-        if let Job::Fetch(Fetch { reader, key, rest, .. }) = job {
+        if let FdbReadJob::Fetch(PendingFetch { reader, key, rest, .. }) = job {
             let (limit, bytes) = match (key, reader) {
-                (Some(_), Reader::Executor(_) | Reader::Thread(_)) => READ_AHEAD,
-                (Some(_), Reader::Cache) => HINT_AHEAD,
+                (Some(_), FetchReceiver::Executor(_) | FetchReceiver::Thread(_)) => READ_AHEAD,
+                (Some(_), FetchReceiver::Cache) => HINT_AHEAD,
                 (None, _) => (rest.limit.saturating_mul(RANGE_AHEAD).max(READ_AHEAD.0), PAGE_BYTES),
             };
             ranges.push((Range { limit, ..rest.clone() }, bytes));
@@ -196,21 +209,21 @@ async fn read(shard: &Shard, round: &[(u64, Job)]) -> Result<(Fence, Vec<Page>),
 
 /// Yields the completions of a round. Fetches that need more pages wait again.
 fn end(
-    state: &mut State,
-    round: Vec<(u64, Job)>,
+    state: &mut FdbShardState,
+    round: Vec<(u64, FdbReadJob)>,
     (fence, pages): (Fence, Vec<Page>),
-    waiting: &mut VecDeque<(u64, Job)>,
+    waiting: &mut VecDeque<(u64, FdbReadJob)>,
 ) -> Vec<Completion> {
     let (has_pages, mut pages, mut ends) = (!pages.is_empty(), pages.into_iter(), Vec::new());
     for (activation, job) in round {
         let holds = activation == fence.activation && activation == state.fence.activation;
         match job {
-            Job::Barrier(ticket) => ends.push(Completion::Barrier { ticket, holds }),
-            Job::Heartbeat => ends.extend((!holds).then_some(Completion::Unreadable)),
-            Job::Fetch(mut fetch) => {
+            FdbReadJob::Barrier(ticket) => ends.push(Completion::Barrier { ticket, holds }),
+            FdbReadJob::Heartbeat => ends.extend((!holds).then_some(Completion::Unreadable)),
+            FdbReadJob::Fetch(mut fetch) => {
                 match pages.next().filter(|_| holds).map(|it| fetch.take(it, state)) {
                     Some(true) => ends.extend(fetch.end()),
-                    Some(false) => waiting.push_back((activation, Job::Fetch(fetch))),
+                    Some(false) => waiting.push_back((activation, FdbReadJob::Fetch(fetch))),
                     None => ends.push(Completion::Unreadable),
                 }
             }

@@ -38,9 +38,9 @@ pub(crate) const END: [u8; 3] = [u8::MAX; 3];
 
 /// The shards of a cluster in `FoundationDB`. Clones share state.
 #[derive(Clone)]
-pub struct Fdb(Arc<Inner>);
+pub struct Fdb(Arc<FdbInner>);
 
-struct Inner {
+struct FdbInner {
     database: Arc<dyn Database>,
     prefix: String,
     /// The value of the cluster's key.
@@ -91,7 +91,7 @@ impl Fdb {
         let identity = format!("layout {VERSION}, cluster {name}, id {id}");
         let (prefix, health) = (prefix.to_owned(), Shared::default());
         let jitter = Shared::new(SmallRng::seed_from_u64(0));
-        Self(Arc::new(Inner { database, prefix, identity, cache_bytes_max, health, jitter }))
+        Self(Arc::new(FdbInner { database, prefix, identity, cache_bytes_max, health, jitter }))
     }
 
     /// Checks that the prefix is that of this cluster. A founder takes an empty one.

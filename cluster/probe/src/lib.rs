@@ -42,5 +42,5 @@ pub use rare::Rare;
 #[cfg(feature = "simulated")]
 pub use script::assert_kills;
 #[cfg(feature = "simulated")]
-pub use setting::{Seen, Setting};
+pub use setting::{ProbeConfig, ProbeReport};
 pub use shipped::IS_SIMULATED;

@@ -7,7 +7,7 @@ use crate::setting::inject;
 
 /// Runs `script` twice: it must pass without `mutant`, and panic with it.
 ///
-/// The mutant is active in this thread only, also under any [`Setting`](crate::Setting) that the script enforces.
+/// The mutant is active in this thread only, also under any [`ProbeConfig`](crate::Setting) that the script enforces.
 #[track_caller]
 pub fn assert_kills(mutant: Mutant, script: impl Fn()) {
     script();
@@ -20,12 +20,12 @@ pub fn assert_kills(mutant: Mutant, script: impl Fn()) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::setting::{Setting, is_broken};
+    use crate::setting::{ProbeConfig, is_broken};
 
     #[test]
     fn the_mutant_is_active_under_the_scripts_setting_and_not_afterwards() {
         assert_kills(Mutant::GapAccepted, || {
-            let _in_force = Setting::default().enforce();
+            let _in_force = ProbeConfig::default().enforce();
             assert!(!is_broken(Mutant::GapAccepted));
         });
         assert!(!is_broken(Mutant::GapAccepted));

@@ -11,7 +11,7 @@ use crate::rare::Rare;
 
 /// The configuration of probes in a simulation.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Setting {
+pub struct ProbeConfig {
     /// Seed of all random choices.
     pub seed: u64,
     /// The deliberate defect, if any.
@@ -24,7 +24,7 @@ pub struct Setting {
 
 /// The observations of the probes during a simulation.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Seen {
+pub struct ProbeReport {
     /// Hit count of each rare state that was reached.
     pub rare: BTreeMap<Rare, u64>,
     /// Hit count of each point that fired.
@@ -35,7 +35,7 @@ pub struct Seen {
 
 /// Guard that keeps a probe configuration active until it is dropped.
 #[derive(Debug)]
-pub struct InForce(());
+pub struct ProbeGuard(());
 
 const KNOBS: usize = Knob::ALL.len();
 const POINTS: usize = Point::ALL.len();
@@ -45,7 +45,7 @@ const RARES: usize = Rare::ALL.len();
 const USUAL: u64 = u64::MAX;
 
 thread_local! {
-    static HERE: Here = const { Here {
+    static HERE: ProbeThreadState = const { ProbeThreadState {
         mutant: Cell::new(None),
         injected: Cell::new(None),
         seed: Cell::new(0),
@@ -60,7 +60,7 @@ thread_local! {
     } };
 }
 
-struct Here {
+struct ProbeThreadState {
     mutant: Cell<Option<Mutant>>,
     /// The mutant of a scripted test, which settings do not reset.
     injected: Cell<Option<Mutant>>,
@@ -78,10 +78,10 @@ struct Here {
     overfull: RefCell<Option<String>>,
 }
 
-impl Setting {
+impl ProbeConfig {
     /// Activates the configuration in this thread, and clears the observations. Points do not fire before [`stir`].
     #[must_use]
-    pub fn enforce(&self) -> InForce {
+    pub fn enforce(&self) -> ProbeGuard {
         HERE.with(|here| {
             here.mutant.set(self.mutant);
             here.seed.set(self.seed);
@@ -98,11 +98,11 @@ impl Setting {
             here.rare.iter().for_each(|it| it.set(0));
             here.overfull.replace(None);
         });
-        InForce(())
+        ProbeGuard(())
     }
 }
 
-impl Drop for InForce {
+impl Drop for ProbeGuard {
     fn drop(&mut self) {
         HERE.with(|here| {
             here.mutant.set(None);
@@ -118,11 +118,11 @@ pub fn stir(stirred: bool) {
 }
 
 /// The observations since the configuration was activated.
-pub fn seen() -> Seen {
+pub fn seen() -> ProbeReport {
     HERE.with(|here| {
         let rare = Rare::ALL.iter().copied().zip(here.rare.iter().map(Cell::get));
         let fired = Point::ALL.iter().copied().zip(here.fired.iter().map(Cell::get));
-        Seen {
+        ProbeReport {
             rare: rare.filter(|(_, count)| *count > 0).collect(),
             fired: fired.filter(|(_, count)| *count > 0).collect(),
             overfull: here.overfull.borrow().clone(),
@@ -227,7 +227,8 @@ mod tests {
 
     #[test]
     fn a_mutant_works_while_it_is_wanted_and_nowhere_else() {
-        let setting = Setting { seed: 1, mutant: Some(Mutant::GapAccepted), ..Setting::default() };
+        let setting =
+            ProbeConfig { seed: 1, mutant: Some(Mutant::GapAccepted), ..ProbeConfig::default() };
         let in_force = setting.enforce();
         assert!(is_broken(Mutant::GapAccepted) && !is_broken(Mutant::RefusalEarly));
         let hits = (0..1_000).filter(|_| is_broken_now(Mutant::GapAccepted, 10)).count();
@@ -239,7 +240,7 @@ mod tests {
     #[test]
     fn points_fire_as_often_as_they_should_and_only_when_stirred() {
         let points = BTreeMap::from([(Point::RowNotHere, 4)]);
-        let _in_force = Setting { seed: 1, points, ..Setting::default() }.enforce();
+        let _in_force = ProbeConfig { seed: 1, points, ..ProbeConfig::default() }.enforce();
         assert!((0..100).all(|_| !fires(Point::RowNotHere)));
         stir(true);
         let fired = (0..1_000).filter(|_| fires(Point::RowNotHere)).count();
@@ -251,7 +252,7 @@ mod tests {
     #[test]
     fn knobs_are_set_and_reset() {
         let knobs = BTreeMap::from([(Knob::ResendAfter, 7), (Knob::PageItems, 3)]);
-        let in_force = Setting { knobs, ..Setting::default() }.enforce();
+        let in_force = ProbeConfig { knobs, ..ProbeConfig::default() }.enforce();
         let usual = Duration::from_secs(1);
         assert_eq!(value(Knob::ResendAfter, usual), Duration::from_micros(7));
         assert_eq!((value(Knob::PageItems, 9_usize), value(Knob::TurnItems, 9_usize)), (3, 9));
@@ -261,16 +262,16 @@ mod tests {
 
     #[test]
     fn what_is_seen_is_counted_once_for_each_setting() {
-        let _in_force = Setting::default().enforce();
+        let _in_force = ProbeConfig::default().enforce();
         reached(Rare::TornTailCut);
         filled("a queue", 3_usize, 3_u64);
         assert_eq!(seen().overfull, None);
         filled("a queue", 4_usize, 3_usize);
         filled("another", 9_u64, 3_u64);
-        let Seen { rare, overfull, .. } = seen();
+        let ProbeReport { rare, overfull, .. } = seen();
         assert_eq!(rare, BTreeMap::from([(Rare::TornTailCut, 1)]));
         assert_eq!(overfull.as_deref(), Some("a queue: 4, at most 3"));
-        let _in_force = Setting::default().enforce();
-        assert_eq!(seen(), Seen::default());
+        let _in_force = ProbeConfig::default().enforce();
+        assert_eq!(seen(), ProbeReport::default());
     }
 }

@@ -8,9 +8,9 @@ use quinn::{Connection, Incoming, RecvStream};
 use tokio::time::timeout;
 
 use crate::asking::answer;
-use crate::endpoint::Inner;
-use crate::frames::Frames;
-use crate::hello::{CloseReason, Hello, Purpose, hear};
+use crate::endpoint::QuicInner;
+use crate::frames::QuicFrameDecoder;
+use crate::hello::{CloseReason, ConnectionPurpose, Hello, hear};
 use crate::identity::{UNASSIGNED, name};
 use crate::limits::{HELLO_MAX, STRANGERS_MAX, STRANGERS_TRUSTED};
 use crate::tls::proved;
@@ -19,7 +19,7 @@ use crate::tls::proved;
 const READ_BYTES: usize = 256 * 1024;
 
 /// Takes connections for as long as the node lives.
-pub(crate) async fn accept(inner: Arc<Inner>) {
+pub(crate) async fn accept(inner: Arc<QuicInner>) {
     while let Some(incoming) = inner.endpoint.accept().await {
         let strangers = inner.strangers.load(Ordering::Relaxed);
         if strangers >= STRANGERS_MAX {
@@ -38,10 +38,10 @@ pub(crate) async fn accept(inner: Arc<Inner>) {
 }
 
 /// A connection whose peer has not identified itself yet.
-struct PendingHandshake(Arc<Inner>);
+struct PendingHandshake(Arc<QuicInner>);
 
 impl PendingHandshake {
-    fn new(inner: &Arc<Inner>) -> Self {
+    fn new(inner: &Arc<QuicInner>) -> Self {
         inner.strangers.fetch_add(1, Ordering::Relaxed);
         Self(Arc::clone(inner))
     }
@@ -54,12 +54,12 @@ impl Drop for PendingHandshake {
     }
 }
 
-async fn meet(inner: Arc<Inner>, incoming: Incoming, stranger: PendingHandshake) {
+async fn meet(inner: Arc<QuicInner>, incoming: Incoming, stranger: PendingHandshake) {
     let address = incoming.remote_address();
     let met = timeout(inner.context.true_time(HELLO_MAX), introduce(&inner, incoming)).await;
     drop(stranger);
     match met {
-        Ok(Ok((connection, node, Hello { purpose: Purpose::Question, life, .. }))) => {
+        Ok(Ok((connection, node, Hello { purpose: ConnectionPurpose::Question, life, .. }))) => {
             answer(&inner, &connection, node, life).await;
         }
         Ok(Ok((connection, UNASSIGNED, _))) => {
@@ -82,7 +82,7 @@ async fn meet(inner: Arc<Inner>, incoming: Incoming, stranger: PendingHandshake)
 
 /// Returns the peer's identity and its hello.
 async fn introduce(
-    inner: &Inner,
+    inner: &QuicInner,
     incoming: Incoming,
 ) -> Result<(Connection, NodeId, Hello), String> {
     let connection = incoming.await.map_err(|error| error.to_string())?;
@@ -102,7 +102,7 @@ async fn introduce(
 }
 
 /// Reads every stream of a connection, until it ends.
-async fn listen(inner: &Arc<Inner>, connection: &Connection, node: NodeId) {
+async fn listen(inner: &Arc<QuicInner>, connection: &Connection, node: NodeId) {
     while let Ok(stream) = connection.accept_uni().await {
         let (inner, connection) = (Arc::clone(inner), connection.clone());
         let context = inner.context.clone();
@@ -115,8 +115,8 @@ async fn listen(inner: &Arc<Inner>, connection: &Connection, node: NodeId) {
     }
 }
 
-async fn read(inner: &Inner, mut stream: RecvStream, node: NodeId) -> Result<(), String> {
-    let mut frames = Frames::default();
+async fn read(inner: &QuicInner, mut stream: RecvStream, node: NodeId) -> Result<(), String> {
+    let mut frames = QuicFrameDecoder::default();
     loop {
         // The side that has something to send notices a lost connection, and reconnects.
         let Ok(Some(chunk)) = stream.read_chunk(READ_BYTES, true).await else { return Ok(()) };

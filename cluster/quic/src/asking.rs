@@ -10,22 +10,22 @@ use quinn::{Connection, RecvStream, SendStream};
 use tokio::time::timeout;
 
 use crate::dialer::dial;
-use crate::endpoint::{Inner, Requester};
-use crate::hello::{CloseReason, Purpose};
+use crate::endpoint::{QuicInner, Requester};
+use crate::hello::{CloseReason, ConnectionPurpose};
 use crate::identity::{UNASSIGNED, any_name, name};
 use crate::limits::{DOUBLE_MAX, QUESTION_BYTES_MAX, QUESTION_MAX};
 use crate::tls::proved;
 
 /// Sends a one-off request to an address. Returns the id of the node there, and its response.
 pub(crate) async fn ask(
-    inner: &Inner,
+    inner: &QuicInner,
     address: &str,
     question: Bytes,
     limit: Duration,
 ) -> Result<(NodeId, Bytes), String> {
     let asked = async {
         let name = any_name(&inner.label);
-        let (connection, _life) = dial(inner, address, &name, Purpose::Question).await?;
+        let (connection, _life) = dial(inner, address, &name, ConnectionPurpose::Question).await?;
         let answer = exchange(&connection, question).await;
         let node = proved(connection.peer_identity(), &inner.label);
         connection.close(CloseReason::GoingDown.code(), CloseReason::GoingDown.reason());
@@ -44,7 +44,12 @@ async fn exchange(connection: &Connection, question: Bytes) -> Result<Bytes, Str
 }
 
 /// Answers the single request of a one-off connection.
-pub(crate) async fn answer(inner: &Arc<Inner>, connection: &Connection, node: NodeId, life: u64) {
+pub(crate) async fn answer(
+    inner: &Arc<QuicInner>,
+    connection: &Connection,
+    node: NodeId,
+    life: u64,
+) {
     let answered = timeout(QUESTION_MAX, async {
         let (send, receive) = connection.accept_bi().await.ok()?;
         reply(inner, node, life, send, receive).await
@@ -57,7 +62,7 @@ pub(crate) async fn answer(inner: &Arc<Inner>, connection: &Connection, node: No
 }
 
 async fn reply(
-    inner: &Inner,
+    inner: &QuicInner,
     node: NodeId,
     life: u64,
     mut send: SendStream,
@@ -75,13 +80,13 @@ async fn reply(
 
 /// Address of another process that runs as this node. A killed process does not answer, or answers with a new start
 /// number.
-async fn double(inner: &Inner, node: NodeId, life: u64) -> Option<SocketAddr> {
+async fn double(inner: &QuicInner, node: NodeId, life: u64) -> Option<SocketAddr> {
     if node == UNASSIGNED {
         return None;
     }
     let (place, other) = inner.arrivals.other(node, life)?;
     let (address, name) = (place.to_string(), name(node, &inner.label));
-    let met = dial(inner, &address, &name, Purpose::Question);
+    let met = dial(inner, &address, &name, ConnectionPurpose::Question);
     let met = timeout(inner.context.true_time(DOUBLE_MAX), met).await;
     let (connection, there) = met.ok()?.ok()?;
     connection.close(CloseReason::GoingDown.code(), CloseReason::GoingDown.reason());

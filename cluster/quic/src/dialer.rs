@@ -15,11 +15,11 @@ use tasks::NodeContext;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use crate::endpoint::Inner;
-use crate::hello::{CloseReason, Purpose, say};
+use crate::endpoint::QuicInner;
+use crate::hello::{CloseReason, ConnectionPurpose, say};
 use crate::identity::{UNASSIGNED, name};
 use crate::limits::{HELLO_MAX, IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN};
-use crate::queue::Queue;
+use crate::queue::StreamSendQueue;
 use crate::tls::proved;
 
 /// Stream priority of keep-alive probes, which must not queue behind messages.
@@ -36,8 +36,8 @@ const ADDRESS_STAGGER: Duration = Duration::from_millis(250);
 
 /// The send queues of a peer, by class.
 #[derive(Default)]
-pub(crate) struct Outbox {
-    queues: [Queue; Class::ALL.len()],
+pub(crate) struct PeerSendQueues {
+    queues: [StreamSendQueue; Class::ALL.len()],
     /// The start number with which the peer last connected.
     life: AtomicU64,
     /// Signals that the peer has restarted.
@@ -52,8 +52,8 @@ enum ConnectionEnd {
     Lost(String),
 }
 
-impl Outbox {
-    pub(crate) fn queue(&self, class: Class) -> &Queue {
+impl PeerSendQueues {
+    pub(crate) fn queue(&self, class: Class) -> &StreamSendQueue {
         &self.queues[class as usize]
     }
 
@@ -65,7 +65,7 @@ impl Outbox {
 }
 
 /// Connects whenever there are messages to send, for as long as the node lives.
-pub(crate) async fn keep(inner: Arc<Inner>, peer: NodeId, outbox: Arc<Outbox>) {
+pub(crate) async fn keep(inner: Arc<QuicInner>, peer: NodeId, outbox: Arc<PeerSendQueues>) {
     let mut attempt = 0;
     loop {
         wait_for_any(&outbox).await;
@@ -77,7 +77,7 @@ pub(crate) async fn keep(inner: Arc<Inner>, peer: NodeId, outbox: Arc<Outbox>) {
                 attempt = 0;
                 continue;
             }
-            met = connect(&inner, peer, address.as_deref()) => met,
+            met = connect_peer(&inner, peer, address.as_deref()) => met,
         };
         let over = match met {
             Ok((connection, life)) => {
@@ -127,7 +127,7 @@ pub(crate) async fn keep(inner: Arc<Inner>, peer: NodeId, outbox: Arc<Outbox>) {
     }
 }
 
-async fn wait_for_any(outbox: &Outbox) {
+async fn wait_for_any(outbox: &PeerSendQueues) {
     let [control, usual, bulk] = Class::ALL.map(|class| outbox.queue(class).wait());
     tokio::select! {
         biased;
@@ -137,22 +137,22 @@ async fn wait_for_any(outbox: &Outbox) {
     }
 }
 
-async fn connect(
-    inner: &Inner,
+async fn connect_peer(
+    inner: &QuicInner,
     peer: NodeId,
     address: Option<&str>,
 ) -> Result<(Connection, u64), String> {
     let address = address.ok_or("no known address")?;
-    dial(inner, address, &name(peer, &inner.label), Purpose::Messages).await
+    dial(inner, address, &name(peer, &inner.label), ConnectionPurpose::Messages).await
 }
 
 /// Connects to the node of this name at an address, and sends the hello. Also returns the peer's
 /// life.
 pub(crate) async fn dial(
-    inner: &Inner,
+    inner: &QuicInner,
     address: &str,
     name: &str,
-    purpose: Purpose,
+    purpose: ConnectionPurpose,
 ) -> Result<(Connection, u64), String> {
     let mut failure = None;
     let met = async {
@@ -177,7 +177,7 @@ pub(crate) async fn dial(
 /// Tries all `addresses` that the socket can reach, and returns the first connection. `failure` has the reason of the last
 /// attempt that failed, for a caller that stops waiting for the others.
 pub(crate) async fn connect_any(
-    inner: &Inner,
+    inner: &QuicInner,
     addresses: Vec<SocketAddr>,
     name: &str,
     failure: &mut Option<String>,
@@ -260,7 +260,7 @@ async fn serve(
     context: &NodeContext,
     connection: &Connection,
     life: u64,
-    outbox: &Outbox,
+    outbox: &PeerSendQueues,
 ) -> ConnectionEnd {
     let [control, usual, bulk] = Class::ALL.map(|class| write(connection, outbox, class));
     let why = tokio::select! {
@@ -288,7 +288,7 @@ async fn unheard(context: &NodeContext, connection: &Connection) {
 
 /// Waits until the peer has connected with another start number. Its new process resets the old connection, but hardly
 /// any packets are sent to a peer that has not answered for a while.
-async fn peer_restarted(outbox: &Outbox, life: u64) {
+async fn peer_restarted(outbox: &PeerSendQueues, life: u64) {
     loop {
         outbox.anew.notified().await;
         if outbox.life.load(Ordering::Acquire) != life {
@@ -305,7 +305,7 @@ async fn sign(connection: &Connection) -> Option<()> {
     stream.stopped().await.ok().map(drop)
 }
 
-async fn write(connection: &Connection, outbox: &Outbox, class: Class) -> String {
+async fn write(connection: &Connection, outbox: &PeerSendQueues, class: Class) -> String {
     match write_all(connection, outbox.queue(class), class).await {
         Ok(never) => match never {},
         Err(why) => why,
@@ -314,7 +314,7 @@ async fn write(connection: &Connection, outbox: &Outbox, class: Class) -> String
 
 async fn write_all(
     connection: &Connection,
-    queue: &Queue,
+    queue: &StreamSendQueue,
     class: Class,
 ) -> Result<std::convert::Infallible, String> {
     let describe = |error: ConnectionError| error.to_string();

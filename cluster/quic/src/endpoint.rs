@@ -1,12 +1,11 @@
 //! QUIC endpoint of a node, which implements the port [`Transport`].
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::io;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use cluster::transport::{Lane, MESSAGE_BYTES_MAX, NodeId, Transport};
@@ -20,7 +19,7 @@ use tasks::{Moment, NodeContext, Shared};
 
 use crate::acceptor::accept;
 use crate::asking::ask;
-use crate::dialer::{Outbox, keep};
+use crate::dialer::{PeerSendQueues, keep};
 use crate::hello::CloseReason;
 use crate::identity::{Identity, UNASSIGNED};
 use crate::limits::{DATAGRAM_BYTES_MAX, SOCKET_BYTES};
@@ -28,7 +27,7 @@ use crate::ports::PortProbes;
 use crate::tls::{TlsError, configs, named};
 
 /// Parts and settings of an endpoint.
-pub struct Setup {
+pub struct QuicSetup {
     /// Context of the node's tasks.
     pub context: NodeContext,
     pub identity: Identity,
@@ -43,14 +42,14 @@ pub struct Setup {
     /// Called with every message and its sender. Must not block.
     pub deliver: Deliver,
     /// Handles one-off requests.
-    pub answer: Answer,
+    pub answer: OneOffHandler,
 }
 
 /// A datagram socket: [`system_socket`], or a simulated one.
 pub type Socket = Arc<dyn AsyncUdpSocket>;
 
 /// Handles a one-off request from any node or program that has the secret.
-pub type Answer = Arc<dyn Fn(Requester, Bytes) -> BoxFuture<'static, Bytes> + Send + Sync>;
+pub type OneOffHandler = Arc<dyn Fn(Requester, Bytes) -> BoxFuture<'static, Bytes> + Send + Sync>;
 
 /// Sender of a one-off request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -87,9 +86,9 @@ pub fn system_socket(socket: UdpSocket) -> io::Result<Socket> {
 
 /// QUIC transport to the other nodes. Clones share state.
 #[derive(Clone)]
-pub struct Quic(pub(crate) Arc<Inner>);
+pub struct Quic(pub(crate) Arc<QuicInner>);
 
-pub(crate) struct Inner {
+pub(crate) struct QuicInner {
     pub(crate) context: NodeContext,
     pub(crate) endpoint: Endpoint,
     /// How connections are made.
@@ -102,15 +101,15 @@ pub(crate) struct Inner {
     pub(crate) is_member: IsMember,
     pub(crate) addresses: Addresses,
     pub(crate) deliver: Deliver,
-    pub(crate) answer: Answer,
+    pub(crate) answer: OneOffHandler,
     /// Random at each start: a new value shows peers that this node has restarted.
     pub(crate) life: u64,
     /// Connections whose peers have not identified themselves yet.
     pub(crate) strangers: AtomicUsize,
-    pub(crate) arrivals: Arrivals,
-    pub(crate) refusals: Refusals,
+    pub(crate) arrivals: InboundConnections,
+    pub(crate) refusals: RefusalLog,
     probes: PortProbes,
-    pub(crate) peers: Shared<BTreeMap<NodeId, Arc<Outbox>>>,
+    pub(crate) peers: Shared<BTreeMap<NodeId, Arc<PeerSendQueues>>>,
 }
 
 /// Why the endpoint cannot start.
@@ -128,8 +127,8 @@ impl Quic {
     /// # Errors
     ///
     /// [`StartError`]; nothing is open then.
-    pub fn start(setup: Setup) -> Result<Self, StartError> {
-        let Setup { context, identity, disk, is_member, socket, addresses, deliver, answer } =
+    pub fn start(setup: QuicSetup) -> Result<Self, StartError> {
+        let QuicSetup { context, identity, disk, is_member, socket, addresses, deliver, answer } =
             setup;
         let (server, client) = configs(&identity)?;
         let reset = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &identity.reset);
@@ -147,7 +146,7 @@ impl Quic {
         config.max_udp_payload_size(DATAGRAM_BYTES_MAX).expect("between 1200 and 65527");
         let runtime = Arc::new(NodeRuntime(context.clone()));
         let endpoint = Endpoint::new_with_abstract_socket(config, Some(server), socket, runtime)?;
-        let inner = Arc::new(Inner {
+        let inner = Arc::new(QuicInner {
             life: context.seed(),
             context: context.clone(),
             endpoint,
@@ -160,8 +159,8 @@ impl Quic {
             deliver,
             answer,
             strangers: AtomicUsize::new(0),
-            arrivals: Arrivals::default(),
-            refusals: Refusals::default(),
+            arrivals: InboundConnections::default(),
+            refusals: RefusalLog::default(),
             probes: PortProbes::default(),
             peers: Shared::default(),
         });
@@ -224,7 +223,7 @@ impl Transport for Quic {
     }
 
     fn is_port_closed(&self, of: NodeId) -> bool {
-        let Inner { arrivals, probes, context, .. } = &*self.0;
+        let QuicInner { arrivals, probes, context, .. } = &*self.0;
         let Ok(from) = self.address() else { return false };
         arrivals.0.with(|all| {
             let Some(arrival) = all.get_mut(&of).filter(|it| !it.was_refused) else { return false };
@@ -259,9 +258,9 @@ impl Runtime for NodeRuntime {
 
 /// The inbound connection of each peer.
 #[derive(Default)]
-pub(crate) struct Arrivals(Shared<BTreeMap<NodeId, Arrival>>);
+pub(crate) struct InboundConnections(Shared<BTreeMap<NodeId, InboundConnection>>);
 
-struct Arrival {
+struct InboundConnection {
     life: u64,
     connection: Connection,
     /// Whether a probe of its port has been refused. If the connection lives on, that was a NAT or a firewall, which
@@ -269,11 +268,12 @@ struct Arrival {
     was_refused: bool,
 }
 
-impl Arrivals {
+impl InboundConnections {
     /// Registers a peer's connection, which replaces its older one. Two processes that alternate under one id are
     /// duplicates of a node. Returns whether its start number is new.
     fn arrived(&self, node: NodeId, life: u64, connection: &Connection) -> bool {
-        let arrival = Arrival { life, connection: connection.clone(), was_refused: false };
+        let arrival =
+            InboundConnection { life, connection: connection.clone(), was_refused: false };
         let before = self.0.with(|arrivals| arrivals.insert(node, arrival));
         let Some(before) = before else { return true };
         let is_elsewhere = before.connection.remote_address() != connection.remote_address();
@@ -309,7 +309,7 @@ impl Arrivals {
     }
 }
 
-impl Inner {
+impl QuicInner {
     /// A node has connected.
     pub(crate) fn arrived(&self, node: NodeId, life: u64, connection: &Connection) {
         let outbox = || self.peers.with(|peers| peers.get(&node).map(Arc::clone));
@@ -329,10 +329,10 @@ impl Inner {
 
 /// Log of refused connections, limited to one line per period.
 #[derive(Default)]
-pub(crate) struct Refusals(Shared<Refused>);
+pub(crate) struct RefusalLog(Shared<RefusalLogState>);
 
 #[derive(Default)]
-struct Refused {
+struct RefusalLogState {
     logged_at: Option<Moment>,
     suppressed: u64,
 }
@@ -340,7 +340,7 @@ struct Refused {
 /// Shortest interval between log lines about refusals.
 const REFUSALS_PERIOD: Duration = Duration::from_secs(1);
 
-impl Refusals {
+impl RefusalLog {
     pub(crate) fn refused(&self, address: SocketAddr, why: &str, context: &NodeContext) {
         let now = context.now();
         let others = self.0.with(|refused| {

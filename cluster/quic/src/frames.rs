@@ -8,14 +8,14 @@ const LENGTH_BYTES: usize = 4;
 
 /// A length prefix above the limit of a message.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct TooLong {
+pub(crate) struct FrameTooLong {
     /// What the other side claims, in bytes.
     pub(crate) bytes: usize,
 }
 
 /// Decodes length-prefixed messages from a stream.
 #[derive(Default)]
-pub(crate) struct Frames(BytesMut);
+pub(crate) struct QuicFrameDecoder(BytesMut);
 
 /// Appends the length prefix of a message.
 pub(crate) fn put_length(to: &mut BytesMut, message: &Bytes) {
@@ -23,7 +23,7 @@ pub(crate) fn put_length(to: &mut BytesMut, message: &Bytes) {
     to.extend_from_slice(&length.to_le_bytes());
 }
 
-impl Frames {
+impl QuicFrameDecoder {
     /// Buffers bytes from the stream.
     pub(crate) fn push(&mut self, chunk: &[u8]) {
         self.0.extend_from_slice(chunk);
@@ -33,12 +33,12 @@ impl Frames {
     ///
     /// # Errors
     ///
-    /// [`TooLong`], before any of it is waited for.
-    pub(crate) fn next(&mut self) -> Result<Option<Bytes>, TooLong> {
+    /// [`FrameTooLong`], before any of it is waited for.
+    pub(crate) fn next(&mut self) -> Result<Option<Bytes>, FrameTooLong> {
         let Some(length) = self.0.first_chunk::<LENGTH_BYTES>() else { return Ok(None) };
         let bytes = usize::try_from(u32::from_le_bytes(*length)).unwrap_or(usize::MAX);
         if bytes > MESSAGE_BYTES_MAX {
-            return Err(TooLong { bytes });
+            return Err(FrameTooLong { bytes });
         }
         if self.0.len() < LENGTH_BYTES + bytes {
             return Ok(None);
@@ -67,7 +67,7 @@ mod tests {
         let messages = [&b""[..], b"a", b"longer than the others"].map(Bytes::from_static);
         let stream = written(&messages);
         for step in 1..=stream.len() {
-            let (mut frames, mut out) = (Frames::default(), Vec::new());
+            let (mut frames, mut out) = (QuicFrameDecoder::default(), Vec::new());
             for chunk in stream.chunks(step) {
                 frames.push(chunk);
                 while let Some(message) = frames.next().unwrap() {
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn arbitrary_input_is_messages_or_too_long() {
         let read = |stream: &[u8], step: usize| {
-            let (mut frames, mut out) = (Frames::default(), Vec::new());
+            let (mut frames, mut out) = (QuicFrameDecoder::default(), Vec::new());
             for chunk in stream.chunks(step) {
                 frames.push(chunk);
                 loop {
@@ -107,8 +107,8 @@ mod tests {
 
     #[test]
     fn what_is_too_long_is_not_waited_for() {
-        let mut frames = Frames::default();
+        let mut frames = QuicFrameDecoder::default();
         frames.push(&u32::MAX.to_le_bytes());
-        assert_eq!(frames.next(), Err(TooLong { bytes: u32::MAX as usize }));
+        assert_eq!(frames.next(), Err(FrameTooLong { bytes: u32::MAX as usize }));
     }
 }

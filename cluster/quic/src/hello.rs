@@ -9,7 +9,7 @@ use bytes::{Buf, BufMut};
 use cluster::transport::NodeId;
 use quinn::{ReadExactError, RecvStream, SendStream, VarInt, WriteError};
 
-use crate::endpoint::Inner;
+use crate::endpoint::QuicInner;
 
 /// The version that this release speaks, and the oldest that it still understands.
 pub(crate) const VERSIONS: (u16, u16) = (1, 2);
@@ -33,7 +33,7 @@ pub(crate) struct Hello {
     /// Random for each start of the node.
     pub(crate) life: u64,
     /// Purpose of the connection.
-    pub(crate) purpose: Purpose,
+    pub(crate) purpose: ConnectionPurpose,
 }
 
 /// What the accepting side answers.
@@ -48,7 +48,7 @@ struct Welcome {
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
-pub(crate) enum Purpose {
+pub(crate) enum ConnectionPurpose {
     /// Messages to a node.
     Messages = 0,
     /// A one-off request to whichever node is at an address.
@@ -123,7 +123,7 @@ impl Hello {
         let mut rest = bytes.strip_prefix(&MAGIC)?;
         let versions = (rest.get_u16_le(), rest.get_u16_le());
         let (life, purpose) = (rest.get_u64_le(), rest.get_u8());
-        let all = [Purpose::Messages, Purpose::Question];
+        let all = [ConnectionPurpose::Messages, ConnectionPurpose::Question];
         let purpose = all.into_iter().find(|it| *it as u8 == purpose)?;
         Some(Self { versions, life, purpose })
     }
@@ -153,9 +153,9 @@ impl Welcome {
 
 /// Sends the hello to `peer`, and returns its start number.
 pub(crate) async fn say(
-    inner: &Inner,
+    inner: &QuicInner,
     peer: NodeId,
-    purpose: Purpose,
+    purpose: ConnectionPurpose,
     send: &mut SendStream,
     receive: &mut RecvStream,
 ) -> Result<u64, HelloError> {
@@ -170,7 +170,7 @@ pub(crate) async fn say(
 
 /// Reads the hello of `peer`, and answers with this node's start number.
 pub(crate) async fn hear(
-    inner: &Inner,
+    inner: &QuicInner,
     peer: NodeId,
     send: &mut SendStream,
     receive: &mut RecvStream,
@@ -191,9 +191,9 @@ pub(crate) async fn hear(
 /// Reads the id of the peer's disk. Only members exchange messages. Any node may ask questions, and so learns why it is
 /// no member.
 async fn check_member(
-    inner: &Inner,
+    inner: &QuicInner,
     peer: NodeId,
-    purpose: Purpose,
+    purpose: ConnectionPurpose,
     version: u16,
     receive: &mut RecvStream,
 ) -> Result<(), HelloError> {
@@ -201,7 +201,9 @@ async fn check_member(
     if version >= DISKS_SINCE {
         receive.read_exact(disk.insert([0; size_of::<u128>()])).await?;
     }
-    if purpose == Purpose::Messages && !(inner.is_member)(peer, disk.map(u128::from_le_bytes)) {
+    if purpose == ConnectionPurpose::Messages
+        && !(inner.is_member)(peer, disk.map(u128::from_le_bytes))
+    {
         return Err(HelloError::Foreign);
     }
     Ok(())
@@ -253,7 +255,7 @@ mod tests {
 
     #[test]
     fn what_is_said_is_heard() {
-        let hello = Hello { versions: (1, 3), life: 7, purpose: Purpose::Question };
+        let hello = Hello { versions: (1, 3), life: 7, purpose: ConnectionPurpose::Question };
         assert_eq!(Hello::decode(hello.encode()), Some(hello));
         let mut other = hello.encode();
         other[0] = b'R';
@@ -269,7 +271,7 @@ mod tests {
 
     #[test]
     fn arbitrary_input_is_a_hello_or_none() {
-        let hello = Hello { versions: (1, 3), life: 7, purpose: Purpose::Question };
+        let hello = Hello { versions: (1, 3), life: 7, purpose: ConnectionPurpose::Question };
         fuzz::target("hello").seeds([hello.encode()]).run(|bytes| {
             let Some(bytes) = bytes.first_chunk::<HELLO_BYTES>() else { return };
             if let Some(hello) = Hello::decode(*bytes) {
@@ -281,7 +283,7 @@ mod tests {
 
     #[test]
     fn the_newest_common_version_is_spoken() {
-        let hello = |versions| Hello { versions, life: 0, purpose: Purpose::Messages };
+        let hello = |versions| Hello { versions, life: 0, purpose: ConnectionPurpose::Messages };
         let version = |versions| hello(versions).version();
         assert_eq!(version((1, 1)), Some(1));
         assert_eq!(version((1, 9)), Some(2));

@@ -44,13 +44,14 @@ fn connect(from: IpAddr, to: SocketAddr) -> io::Result<UdpSocket> {
 
 #[cfg(test)]
 mod tests {
-    use tasks::{Drift, NodeContext};
+    use tasks::{ClockDrift, NodeContext};
 
     use super::*;
 
     #[tokio::test]
     async fn only_a_closed_port_refuses() {
-        let (probes, now) = (PortProbes::default(), NodeContext::new(1, Drift::default()).now());
+        let (probes, now) =
+            (PortProbes::default(), NodeContext::new(1, ClockDrift::default()).now());
         let open = UdpSocket::bind("127.0.0.1:0").unwrap();
         let to = open.local_addr().unwrap();
         let is_refused = || (0..100).any(|_| probes.is_refused(to.ip(), to, now));

@@ -12,19 +12,19 @@ use crate::limits::{BATCH_BYTES, BATCH_MESSAGES_MAX, COPIED_BYTES_MAX, QUEUE_BYT
 
 /// Messages in order, up to [`QUEUE_BYTES_MAX`].
 #[derive(Default)]
-pub(crate) struct Queue {
-    waiting: Shared<Waiting>,
+pub(crate) struct StreamSendQueue {
+    waiting: Shared<QueuedFrames>,
     news: Notify,
 }
 
 #[derive(Default)]
-struct Waiting {
+struct QueuedFrames {
     messages: VecDeque<Bytes>,
     bytes: usize,
     dropped: u64,
 }
 
-impl Queue {
+impl StreamSendQueue {
     /// Adds a message, or drops it when too much is waiting.
     pub(crate) fn push(&self, message: Bytes) {
         let is_taken = self.waiting.with(|waiting| {
@@ -84,7 +84,7 @@ impl Queue {
     pub(crate) fn clear(&self) -> u64 {
         self.waiting.with(|waiting| {
             let dropped = waiting.dropped + waiting.messages.len() as u64;
-            *waiting = Waiting::default();
+            *waiting = QueuedFrames::default();
             dropped
         })
     }
@@ -96,7 +96,7 @@ mod tests {
 
     #[tokio::test]
     async fn messages_leave_in_order_and_together() {
-        let queue = Queue::default();
+        let queue = StreamSendQueue::default();
         for n in 0..3_u8 {
             queue.push(vec![n; 30_000].into());
         }
@@ -113,7 +113,7 @@ mod tests {
 
     #[tokio::test]
     async fn messages_above_the_queue_limit_are_dropped() {
-        let queue = Queue::default();
+        let queue = StreamSendQueue::default();
         let large = Bytes::from(vec![0; QUEUE_BYTES_MAX / 2]);
         for _ in 0..3 {
             queue.push(large.clone());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster::conformance::{self, Bench};
+use cluster::conformance::{self, LedgerFixture};
 use cluster::ledger::Ledger;
 use cluster::sharing::SHARED_ABOVE;
 use cluster::slots::ShardId;
@@ -48,7 +48,7 @@ impl<'a> Leader<'a> {
     }
 }
 
-impl Bench for Leader<'_> {
+impl LedgerFixture for Leader<'_> {
     fn node(&mut self, node: u32) -> Box<dyn Ledger + '_> {
         Box::new(&mut *self.ledgers[node as usize])
     }

@@ -10,7 +10,7 @@ use entity::Time;
 use probe::{Mutant, assert_kills};
 use raft::group::{Group, GroupError, Outcome};
 use raft::proposal::Member;
-use tasks::{Drift, NodeContext};
+use tasks::{ClockDrift, NodeContext};
 use tokio::sync::oneshot;
 use wal::Options;
 use wal::folder::Folder;
@@ -245,7 +245,8 @@ fn acknowledged_writes_survive_a_crash_of_all_nodes() {
 #[test]
 fn a_member_starts_when_what_it_finds_is_durable() {
     runtime().block_on(async {
-        let (folder, context) = (MemoryFolder::default(), NodeContext::new(1, Drift::default()));
+        let (folder, context) =
+            (MemoryFolder::default(), NodeContext::new(1, ClockDrift::default()));
         let opened: Arc<dyn Folder> = Arc::new(folder.clone());
         let (appender, mut writer, _) = wal::open(&opened, &Options::new(0), || {}).unwrap();
         let (network, disk) = (Network::default(), MemoryDisk::default());
@@ -336,7 +337,7 @@ async fn deposed_leader_confirms(schedule: u64) -> bool {
         |it: &Node| it.group.member() != leader.member() && it.group.believes_to_lead();
     until("another member leads", || async { cluster.nodes.iter().any(is_successor) }).await;
 
-    let order = NodeContext::new(schedule, Drift::default());
+    let order = NodeContext::new(schedule, ClockDrift::default());
     let resume = async {
         for _ in 0..100 {
             for _ in 0..=schedule / 2 % 4 {

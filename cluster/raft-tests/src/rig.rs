@@ -9,12 +9,12 @@ use bytes::Bytes;
 use cluster::transport::{Lane, NodeId, Transport};
 use engine::MemoryDisk;
 use entity::Release;
-use raft::group::{Group, Setup};
+use raft::group::{Group, GroupSetup};
 use raft::peers::{Peers, Topic};
 use raft::proposal::Member;
-use raft::storage::Storage;
+use raft::storage::GroupLogStorage;
 use raft::timing::Timing;
-use tasks::{Drift, NodeContext, Offload, Shared};
+use tasks::{ClockDrift, NodeContext, Offload, Shared};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 use wal::folder::Folder;
@@ -142,7 +142,7 @@ impl Network {
         folder: &MemoryFolder,
         disk: &MemoryDisk,
     ) -> Node {
-        let context = NodeContext::new(u64::from(member.node), Drift::default());
+        let context = NodeContext::new(u64::from(member.node), ClockDrift::default());
         let setup = self.setup(group, member, &context, open_log(&context, folder), disk);
         let peers = setup.peers.clone();
         let group = context.scope(Group::start(setup)).await.unwrap();
@@ -159,16 +159,16 @@ impl Network {
         context: &NodeContext,
         appender: Appender,
         disk: &MemoryDisk,
-    ) -> Setup {
+    ) -> GroupSetup {
         let node = NodeId(member.node);
         let wire = Wire { from: node, network: self.clone(), context: context.clone() };
         let network = self.clone();
         let release = move || Release(if network.0.with(|it| it.is_upgrading) { 4 } else { 5 });
-        Setup {
+        GroupSetup {
             group,
             member,
             peers: Peers::new(node, context.clone(), Arc::new(wire)),
-            storage: Storage::new(group, appender.group(group), appender),
+            storage: GroupLogStorage::new(group, appender.group(group), appender),
             engine: Arc::new(disk.open()),
             offload: Offload::inline(),
             timing: Timing { snapshot_entries: 50, kept_entries: 5, ..Timing::default() },

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use engine::MemoryDisk;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
-use raft::machine::Machine;
-use raft::proposal::Types;
-use raft::storage::Storage;
+use raft::machine::GroupStateMachine;
+use raft::proposal::OpenraftTypes;
+use raft::storage::GroupLogStorage;
 use tasks::{NodeContext, Offload};
 use wal::memory::MemoryFolder;
 
@@ -15,12 +15,15 @@ use crate::rig::{GROUP, open_log};
 
 struct Builder;
 
-impl StoreBuilder<Types, Storage, Machine> for Builder {
-    async fn build(&self) -> Result<((), Storage, Machine), StorageError<Types>> {
+impl StoreBuilder<OpenraftTypes, GroupLogStorage, GroupStateMachine> for Builder {
+    async fn build(
+        &self,
+    ) -> Result<((), GroupLogStorage, GroupStateMachine), StorageError<OpenraftTypes>> {
         let appender = open_log(&NodeContext::current(), &MemoryFolder::default());
-        let storage = Storage::new(GROUP, appender.group(GROUP), appender);
+        let storage = GroupLogStorage::new(GROUP, appender.group(GROUP), appender);
         let engine = Arc::new(MemoryDisk::default().open());
-        let machine = Machine::new(GROUP, engine, Offload::inline(), None, Arc::new(|_| {}));
+        let machine =
+            GroupStateMachine::new(GROUP, engine, Offload::inline(), None, Arc::new(|_| {}));
         Ok(((), storage, machine.unwrap()))
     }
 }
@@ -28,5 +31,5 @@ impl StoreBuilder<Types, Storage, Machine> for Builder {
 #[test]
 fn openrafts_own_suite_passes() {
     use openraft::async_runtime::AsyncRuntime;
-    raft::scheduler::Scheduler::run(Suite::test_all(Builder)).unwrap();
+    raft::scheduler::RaftAsyncRuntime::run(Suite::test_all(Builder)).unwrap();
 }

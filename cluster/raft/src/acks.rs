@@ -13,14 +13,14 @@ use crate::proposal::{LogId, Members, Vote};
 /// Acknowledgements that this leader has received from the members of its group. Clones share
 /// state.
 #[derive(Clone, Default)]
-pub(crate) struct Acks(Arc<Shared<State>>);
+pub(crate) struct Acks(Arc<Shared<AcksState>>);
 
 #[derive(Default)]
-struct State {
+struct AcksState {
     /// The vote under which this member leads, or has led last.
     vote: Option<Vote>,
     /// What each member has accepted under that vote.
-    members: BTreeMap<u64, Accepted>,
+    members: BTreeMap<u64, MemberAck>,
     /// The index of the last snapshot for each member that has not caught up since.
     snapshots: BTreeMap<u64, u64>,
     /// Up to where the log is to be purged.
@@ -31,7 +31,7 @@ struct State {
 }
 
 #[derive(Clone, Copy)]
-struct Accepted {
+struct MemberAck {
     /// When it accepted the last append.
     at: Moment,
     /// Up to where the member has the log of the leader, on its disk.
@@ -69,8 +69,8 @@ impl Acks {
     pub(crate) fn accepted(&self, member: u64, vote: Vote, matched: Option<LogId>, now: Moment) {
         self.0.with(|state| {
             if state.vote == Some(vote) {
-                let known = state.members.entry(member).or_insert(Accepted { at: now, matched });
-                *known = Accepted { at: now, matched: matched.max(known.matched) };
+                let known = state.members.entry(member).or_insert(MemberAck { at: now, matched });
+                *known = MemberAck { at: now, matched: matched.max(known.matched) };
             }
         });
     }
@@ -103,7 +103,7 @@ impl Acks {
     pub(crate) fn can_miss(&self, member: u64, me: u64, members: &Members, now: Moment) -> bool {
         self.0.with(|state| {
             let had = state.members.get(&member).and_then(|it| it.matched);
-            let keeps_up = |it: &Accepted| now - it.at < RECENT && it.matched >= had;
+            let keeps_up = |it: &MemberAck| now - it.at < RECENT && it.matched >= had;
             let is_there = |it: u64| state.members.get(&it).is_some_and(keeps_up);
             is_quorum(members, |it| it != member && (it == me || is_there(it)))
         })
@@ -119,7 +119,7 @@ pub(crate) fn is_quorum(members: &Members, is_in: impl Fn(u64) -> bool) -> bool 
 #[cfg(test)]
 mod tests {
     use openraft::LogId as RaftLogId;
-    use tasks::{Drift, NodeContext};
+    use tasks::{ClockDrift, NodeContext};
 
     use super::*;
     use crate::proposal::LeaderId;
@@ -135,7 +135,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_member_is_missed_when_the_others_are_no_quorum() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (acks, three) = (Acks::default(), members(&[1, 2, 3]));
         let id = RaftLogId::new(LeaderId { term: 1, node_id: 1 }, 7);
         assert_eq!(acks.append(2, vote(1)), None);

@@ -16,14 +16,14 @@ use futures::stream::{self, Fuse, StreamExt};
 use openraft::raft::AppendEntriesRequest;
 use tokio::sync::watch;
 
-use crate::proposal::{LogId, Types};
+use crate::proposal::{LogId, OpenraftTypes};
 use tasks::{NodeContext, Shared};
 
 /// Longest delay of a commit notification when nothing is lost or late. Far longer than the gap between
 /// entries under load, and too short to notice on followers.
 const DELAY: Duration = Duration::from_millis(20);
 
-type Append = AppendEntriesRequest<Types>;
+type Append = AppendEntriesRequest<OpenraftTypes>;
 
 /// The index up to which each other node waits for commits. Clones share state.
 #[derive(Clone, Default)]
@@ -50,14 +50,14 @@ where
     S: Stream<Item = Append> + Unpin,
 {
     let gathering =
-        Gathering { appends: appends.fuse(), awaited, context, sent: None, notified: 0 };
+        CommitBatching { appends: appends.fuse(), awaited, context, sent: None, notified: 0 };
     Box::pin(stream::unfold(gathering, |mut it| async {
         let next = it.next().await?;
         Some((next, it))
     }))
 }
 
-struct Gathering<S> {
+struct CommitBatching<S> {
     appends: Fuse<S>,
     awaited: watch::Receiver<u64>,
     context: NodeContext,
@@ -67,7 +67,7 @@ struct Gathering<S> {
     sent: Option<LogId>,
 }
 
-impl<S: Stream<Item = Append> + Unpin> Gathering<S> {
+impl<S: Stream<Item = Append> + Unpin> CommitBatching<S> {
     async fn next(&mut self) -> Option<Append> {
         let mut append = self.appends.next().await?;
         let mut over = pin!(self.context.sleep(DELAY));
@@ -102,7 +102,7 @@ mod tests {
 
     use super::*;
     use crate::proposal::{Entry, LeaderId, Vote};
-    use tasks::Drift;
+    use tasks::ClockDrift;
 
     /// An append behind an entry, with so many more; all up to an index have committed.
     fn append(behind: u64, count: u64, committed: u64) -> Append {
@@ -129,12 +129,11 @@ mod tests {
             }
         };
         let gathered =
-            gathered(came, watch::channel(awaited).1, NodeContext::new(1, Drift::default())).map(
-                |it| {
+            gathered(came, watch::channel(awaited).1, NodeContext::new(1, ClockDrift::default()))
+                .map(|it| {
                     let at = u64::try_from(began.elapsed().as_millis()).unwrap();
                     (at, it.entries.len(), it.leader_commit.unwrap().index)
-                },
-            );
+                });
         tokio::join!(feed, gathered.collect()).1
     }
 

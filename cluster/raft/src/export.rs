@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use cluster::backup::Position;
 use cluster::record::Record;
-use cluster::sharing::{self, Residence, Stage, epoch_and_index, is_shared};
+use cluster::sharing::{self, Residence, ResidenceStage, epoch_and_index, is_shared};
 use cluster::slots::ShardId;
 use engine::{EngineError, State};
 use entity::Time;
 use tasks::Shared;
 
 use crate::group::Group;
-use crate::machine::Head;
-use crate::proposal::Verdict;
+use crate::machine::AppliedState;
+use crate::proposal::ApplyVerdict;
 use crate::rows::ShardRows;
 
 /// Decoded parts of a log that are kept.
@@ -32,10 +32,10 @@ pub struct ShardReplica {
 
 /// The parts of a shared log that were read last. The readers of all its shards need the same ones.
 #[derive(Default)]
-pub(crate) struct Spans(Shared<VecDeque<Arc<Span>>>);
+pub(crate) struct LogSpanCache(Shared<VecDeque<Arc<LogSpan>>>);
 
 /// The records that consecutive entries hold, each with its index.
-struct Span {
+struct LogSpan {
     after: u64,
     records: Vec<(u64, ShardId, Record)>,
     end: Position,
@@ -61,12 +61,13 @@ impl ShardReplica {
             if is_ahead && self.applied()?.index > at.index {
                 continue;
             }
-            let (epoch, stage) = residence.map_or((0, Stage::Serving), |it| (it.epoch, it.stage));
+            let (epoch, stage) =
+                residence.map_or((0, ResidenceStage::Serving), |it| (it.epoch, it.stage));
             return match stage {
                 _ if is_ahead || epoch != self.epoch => Err(self.incomplete()),
-                Stage::Serving => Ok(at.in_epoch(epoch)),
-                Stage::Sealed => Ok(Position::before_epoch(epoch + 1, at.time)),
-                Stage::Filling(_) | Stage::Cleared => Err(self.incomplete()),
+                ResidenceStage::Serving => Ok(at.in_epoch(epoch)),
+                ResidenceStage::Sealed => Ok(Position::before_epoch(epoch + 1, at.time)),
+                ResidenceStage::Filling(_) | ResidenceStage::Cleared => Err(self.incomplete()),
             };
         }
     }
@@ -111,7 +112,7 @@ impl ShardReplica {
         let start = match self.group.rows(self.shard).residence().map_err(io::Error::other)? {
             _ if epoch < self.epoch => return Ok(None),
             _ if epoch == 0 || index > 0 => Position { index, ..after },
-            Some(Residence { stage: Stage::Serving, after: arrival, .. }) => arrival,
+            Some(Residence { stage: ResidenceStage::Serving, after: arrival, .. }) => arrival,
             Some(_) | None => return Ok(None),
         };
         let Some(span) = self.group.span(start)? else { return Ok(None) };
@@ -121,7 +122,7 @@ impl ShardReplica {
         {
             time = time.max(record.time);
             match Residence::in_record(record).map(|it| it.stage) {
-                Some(Stage::Sealed) => {
+                Some(ResidenceStage::Sealed) => {
                     return Ok(Some((records, Position::before_epoch(epoch + 1, time))));
                 }
                 Some(_) => {}
@@ -134,7 +135,7 @@ impl ShardReplica {
     /// The position of the group by the mark of its rows, which changes together with them.
     fn applied(&self) -> io::Result<Position> {
         match self.group.engine().state(self.group.id()) {
-            Some(State::Sound(mark)) => Ok(Head::position_in(&mark)?),
+            Some(State::Sound(mark)) => Ok(AppliedState::position_in(&mark)?),
             Some(State::Damaged(what)) => Err(io::Error::other(what)),
             None => Err(self.incomplete()),
         }
@@ -157,13 +158,13 @@ impl Group {
     }
 
     /// Applied entries that begin behind a position, or earlier. None if they are purged.
-    fn span(&self, after: Position) -> io::Result<Option<Arc<Span>>> {
-        let covers = |it: &&Arc<Span>| (it.after..it.end.index).contains(&after.index);
+    fn span(&self, after: Position) -> io::Result<Option<Arc<LogSpan>>> {
+        let covers = |it: &&Arc<LogSpan>| (it.after..it.end.index).contains(&after.index);
         if let Some(span) = self.spans().0.with(|it| it.iter().find(covers).cloned()) {
             return Ok(Some(span));
         }
         let wanted = after.index + 1..self.head().index() + 1;
-        let mut span = Span { after: after.index, records: Vec::new(), end: after };
+        let mut span = LogSpan { after: after.index, records: Vec::new(), end: after };
         if wanted.is_empty() {
             return Ok(Some(Arc::new(span)));
         }
@@ -174,15 +175,15 @@ impl Group {
         // The time of a position is that of one shard. The records of a shared group are judged by their fences alone.
         let mut is_kept = is_shared(self.id());
         let time = if is_kept { Time(0) } else { after.time };
-        let mut head = Head { fence: after.fence, time, ..Head::default() };
+        let mut head = AppliedState { fence: after.fence, time, ..AppliedState::default() };
         for entry in entries {
             let (verdict, record) = head.take(entry)?;
             // The position may be of another history, and must not mislead other readers.
-            is_kept &= verdict != Verdict::Refused;
+            is_kept &= verdict != ApplyVerdict::Refused;
             let records = record.into_iter().flat_map(|it| sharing::split(self.id(), it));
             span.records.extend(records.map(|(shard, it)| (head.index(), shard, it)));
         }
-        let span = Arc::new(Span { end: head.position(), ..span });
+        let span = Arc::new(LogSpan { end: head.position(), ..span });
         if is_kept {
             self.spans().0.with(|it| {
                 it.truncate(SPANS_MAX - 1);

@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 
 /// Batching gate between the writer of a shared log and its shards. While it is closed, they hold small records back.
 #[derive(Default)]
-pub(crate) struct Gate {
+pub(crate) struct BatchGate {
     is_closed: bool,
     /// How often it has opened.
     round: u64,
@@ -17,15 +17,15 @@ pub(crate) struct Gate {
     commands: usize,
 }
 
-/// One executor at a [`Gate`].
-pub(crate) struct Waiter {
+/// One executor at a [`BatchGate`].
+pub(crate) struct BatchGateWaiter {
     shard: ShardId,
     news: Arc<Notify>,
     /// The round in which it began to wait.
     since: Option<u64>,
 }
 
-impl Gate {
+impl BatchGate {
     /// Holds records back from now on. Returns the number of commands that have passed since the last call.
     pub(crate) fn close(&mut self) -> usize {
         self.is_closed = true;
@@ -39,13 +39,13 @@ impl Gate {
     }
 }
 
-impl Waiter {
+impl BatchGateWaiter {
     pub(crate) fn new(shard: ShardId, news: Arc<Notify>) -> Self {
         Self { shard, news, since: None }
     }
 
     /// Whether a record with so many commands has to wait. A shard that has missed an opening passes, so none starves.
-    pub(crate) fn waits(&mut self, gate: &mut Gate, commands: usize) -> bool {
+    pub(crate) fn waits(&mut self, gate: &mut BatchGate, commands: usize) -> bool {
         let waits = gate.is_closed && self.since.is_none_or(|it| it == gate.round);
         if !waits {
             gate.commands += commands;
@@ -56,7 +56,7 @@ impl Waiter {
     }
 
     /// Records that the shard's record was submitted. A large one bypasses the gate.
-    pub(crate) fn leave(&mut self, gate: &mut Gate) {
+    pub(crate) fn leave(&mut self, gate: &mut BatchGate) {
         if self.since.take() == Some(gate.round) {
             gate.waiting.retain(|it| !Arc::ptr_eq(&it.1, &self.news));
         }
@@ -71,8 +71,9 @@ mod tests {
 
     #[test]
     fn a_record_waits_for_one_opening() {
-        let mut gate = Gate::default();
-        let [mut slow, mut large] = [1, 2].map(|it| Waiter::new(ShardId(it), Arc::default()));
+        let mut gate = BatchGate::default();
+        let [mut slow, mut large] =
+            [1, 2].map(|it| BatchGateWaiter::new(ShardId(it), Arc::default()));
         assert!(!slow.waits(&mut gate, 3));
         assert_eq!(gate.close(), 3);
 

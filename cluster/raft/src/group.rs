@@ -19,26 +19,28 @@ use openraft::raft::ClientWriteResult;
 use crate::acks::Acks;
 use crate::codec::Malformed;
 use crate::commits::AwaitedCommits;
-use crate::export::Spans;
-use crate::machine::{Head, Machine, Watch};
+use crate::export::LogSpanCache;
+use crate::machine::{AppliedState, ApplyCallback, GroupStateMachine};
 use crate::network::{MemberClient, MemberClients};
 use crate::peers::Peers;
-use crate::proposal::{LogId, Member, Proposal, ProposalCallback, Raft, Types, Verdict};
+use crate::proposal::{
+    ApplyVerdict, LogId, Member, OpenraftTypes, Proposal, ProposalCallback, Raft,
+};
 use crate::quiescence::Quiescence;
-use crate::returning::Gate;
-use crate::snapshot::Receiver;
+use crate::returning::VoteGate;
+use crate::snapshot::SnapshotReceiver;
 pub use crate::status::{Ballot, Status};
-use crate::storage::Storage;
+use crate::storage::GroupLogStorage;
 use crate::timing::Timing;
 use tasks::{Moment, NodeContext, Offload};
 
 /// Parts and settings of a member.
-pub struct Setup {
+pub struct GroupSetup {
     pub group: GroupId,
     pub member: Member,
     pub peers: Peers,
     /// The part of the group in the log of the node.
-    pub storage: Storage,
+    pub storage: GroupLogStorage,
     /// The rows of the node.
     pub engine: Arc<dyn Engine>,
     /// Runs blocking disk work.
@@ -46,7 +48,7 @@ pub struct Setup {
     /// Timeouts and log retention.
     pub timing: Timing,
     /// Called on every change.
-    pub watch: Watch,
+    pub watch: ApplyCallback,
     /// The release of the cluster.
     pub release: ClusterRelease,
 }
@@ -85,22 +87,22 @@ pub(crate) const LEASE_PAUSE: Duration = Duration::from_millis(10);
 
 /// A member of a group. Clones share state.
 #[derive(Clone)]
-pub struct Group(Arc<Inner>);
+pub struct Group(Arc<GroupInner>);
 
-struct Inner {
+struct GroupInner {
     group: GroupId,
     member: Member,
     context: NodeContext,
     engine: Arc<dyn Engine>,
     offload: Offload,
-    machine: Machine,
-    receiver: Receiver,
-    storage: Storage,
+    machine: GroupStateMachine,
+    receiver: SnapshotReceiver,
+    storage: GroupLogStorage,
     raft: Raft,
     clients: MemberClients,
-    gate: Gate,
+    gate: VoteGate,
     quiescence: Quiescence,
-    spans: Spans,
+    spans: LogSpanCache,
     kept_entries: u64,
     began: Moment,
 }
@@ -111,8 +113,8 @@ impl Group {
     /// # Errors
     ///
     /// [`GroupError`]; nothing runs then.
-    pub async fn start(setup: Setup) -> Result<Self, GroupError> {
-        let Setup { group, member, peers, storage, engine, offload, timing, watch, release } =
+    pub async fn start(setup: GroupSetup) -> Result<Self, GroupError> {
+        let GroupSetup { group, member, peers, storage, engine, offload, timing, watch, release } =
             setup;
         storage.settle().await.map_err(GroupError::Log)?;
         let mark = match engine.state(group) {
@@ -120,14 +122,19 @@ impl Group {
             Some(State::Sound(mark)) => Some(mark),
             None => None,
         };
-        let machine =
-            Machine::new(group, Arc::clone(&engine), offload.clone(), mark.as_ref(), watch)?;
+        let machine = GroupStateMachine::new(
+            group,
+            Arc::clone(&engine),
+            offload.clone(),
+            mark.as_ref(),
+            watch,
+        )?;
         let applied = machine.head().applied;
         probe::sometimes!(AppliedAgain, storage.committed_before().is_ok_and(|it| it > applied));
         if probe::mutant!(CommittedTakenForApplied) {
             machine.pretend(storage.committed_before().map_err(GroupError::Log)?);
         }
-        let receiver = Receiver::new(group, Arc::clone(&engine), offload.clone());
+        let receiver = SnapshotReceiver::new(group, Arc::clone(&engine), offload.clone());
         let (context, config) =
             (peers.context().clone(), Arc::new(timing.config().map_err(GroupError::Raft)?));
         let clients = MemberClients {
@@ -142,7 +149,7 @@ impl Group {
         let raft = raft.map_err(|error| GroupError::Raft(error.to_string()))?;
         let kept_entries = timing.kept_entries;
         let began = context.now();
-        let group = Self(Arc::new(Inner {
+        let group = Self(Arc::new(GroupInner {
             group,
             member,
             context,
@@ -153,9 +160,9 @@ impl Group {
             storage,
             raft,
             clients,
-            gate: Gate::default(),
+            gate: VoteGate::default(),
             quiescence: Quiescence::default(),
-            spans: Spans::default(),
+            spans: LogSpanCache::default(),
             kept_entries,
             began,
         }));
@@ -202,7 +209,7 @@ impl Group {
         self.activate().await;
         while is_wanted() {
             match self.0.raft.client_write(Proposal::Claim).await {
-                Ok(claimed) if claimed.data == Verdict::Claimed => {
+                Ok(claimed) if claimed.data == ApplyVerdict::Claimed => {
                     // Had another activation begun since, its time would be of no use here either.
                     return Some((claimed.log_id.index(), self.head().time));
                 }
@@ -266,10 +273,10 @@ impl Group {
 
     /// Waits until the leader or the members may have changed. Returns whether this member is still
     /// running.
-    pub fn changes(&self) -> Changes {
+    pub fn changes(&self) -> LeadershipChanges {
         let metrics = self.0.raft.server_metrics();
-        let last = Changes::current(&metrics);
-        Changes { metrics, last }
+        let last = LeadershipChanges::current(&metrics);
+        LeadershipChanges { metrics, last }
     }
 
     /// Stops the member, and waits for its tasks to end.
@@ -303,7 +310,7 @@ impl Group {
     }
 
     /// The applied state on this node.
-    pub fn head(&self) -> Head {
+    pub fn head(&self) -> AppliedState {
         self.0.machine.head()
     }
 
@@ -312,11 +319,11 @@ impl Group {
         self.0.machine.read(read).await
     }
 
-    pub(crate) fn machine(&self) -> &Machine {
+    pub(crate) fn machine(&self) -> &GroupStateMachine {
         &self.0.machine
     }
 
-    pub(crate) fn spans(&self) -> &Spans {
+    pub(crate) fn spans(&self) -> &LogSpanCache {
         &self.0.spans
     }
 
@@ -324,7 +331,7 @@ impl Group {
         &self.0.clients.awaited
     }
 
-    pub(crate) fn receiver(&self) -> &Receiver {
+    pub(crate) fn receiver(&self) -> &SnapshotReceiver {
         &self.0.receiver
     }
 
@@ -343,7 +350,7 @@ impl Group {
     }
 
     /// Restricts the candidates that this member may vote for.
-    pub(crate) fn gate(&self) -> &Gate {
+    pub(crate) fn gate(&self) -> &VoteGate {
         &self.0.gate
     }
 
@@ -358,7 +365,7 @@ impl Group {
     }
 
     /// Its part of the log.
-    pub(crate) fn storage(&self) -> &Storage {
+    pub(crate) fn storage(&self) -> &GroupLogStorage {
         &self.0.storage
     }
 
@@ -374,12 +381,12 @@ impl Group {
 }
 
 /// Subscription to changes of a group's leader and members.
-pub struct Changes {
-    metrics: WatchReceiverOf<Types, RaftServerMetrics<Types>>,
-    last: RaftServerMetrics<Types>,
+pub struct LeadershipChanges {
+    metrics: WatchReceiverOf<OpenraftTypes, RaftServerMetrics<OpenraftTypes>>,
+    last: RaftServerMetrics<OpenraftTypes>,
 }
 
-impl Changes {
+impl LeadershipChanges {
     /// Waits for a change. Returns false once the member has stopped.
     pub async fn next(&mut self) -> bool {
         while self.metrics.changed().await.is_ok() {
@@ -394,8 +401,8 @@ impl Changes {
 
     /// Leaves out the time of the last contact, which changes with every append.
     fn current(
-        metrics: &WatchReceiverOf<Types, RaftServerMetrics<Types>>,
-    ) -> RaftServerMetrics<Types> {
+        metrics: &WatchReceiverOf<OpenraftTypes, RaftServerMetrics<OpenraftTypes>>,
+    ) -> RaftServerMetrics<OpenraftTypes> {
         let mut current = metrics.borrow_watched().clone();
         current.last_leader_contact = None;
         current
@@ -407,15 +414,17 @@ impl Changes {
     }
 }
 
-fn outcome(result: &ClientWriteResult<Types>) -> Outcome {
-    let forwarded = |to: &ForwardToLeader<Types>| match to.reason {
+fn outcome(result: &ClientWriteResult<OpenraftTypes>) -> Outcome {
+    let forwarded = |to: &ForwardToLeader<OpenraftTypes>| match to.reason {
         ForwardReason::LeaseExpired => Outcome::NotNow,
         ForwardReason::NotLeader | ForwardReason::LeadershipTransfer => Outcome::Elsewhere,
     };
     match result {
         Ok(written) => match written.data {
-            Verdict::Accepted => Outcome::Accepted { index: written.log_id.index() },
-            Verdict::Refused | Verdict::Nothing | Verdict::Claimed => Outcome::Refused,
+            ApplyVerdict::Accepted => Outcome::Accepted { index: written.log_id.index() },
+            ApplyVerdict::Refused | ApplyVerdict::Nothing | ApplyVerdict::Claimed => {
+                Outcome::Refused
+            }
         },
         Err(ClientWriteError::ForwardToLeader(to)) => forwarded(to),
         Err(

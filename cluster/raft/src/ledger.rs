@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::{Completion, Fetched, Ledger};
+use cluster::ledger::{Completion, FetchResult, Ledger};
 use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
 use entity::limits::RECORD_BYTES_MAX;
-use entity::transaction::{Range, Read, State, Want};
+use entity::transaction::{Range, Read, RowRequest, RowSource};
 use tokio::sync::{Notify, mpsc};
 
 use crate::group::{Group, LEASE_PAUSE, Outcome};
@@ -63,12 +63,18 @@ impl CompletionQueue {
     }
 
     /// Reads rows on a thread that may wait for a disk.
-    pub(crate) fn fetch(self: &Arc<Self>, of: &Group, shard: ShardId, ticket: u64, want: Want) {
+    pub(crate) fn fetch(
+        self: &Arc<Self>,
+        of: &Group,
+        shard: ShardId,
+        ticket: u64,
+        want: RowRequest,
+    ) {
         let (group, completed) = (of.clone(), Arc::clone(self));
         of.offload().start(move || {
             let read = match want {
-                Want::Row(key) => group.rows(shard).row(&key).map(Fetched::Row),
-                Want::Rows(range) => group.rows(shard).range(&range).map(Fetched::Rows),
+                RowRequest::Row(key) => group.rows(shard).row(&key).map(FetchResult::Row),
+                RowRequest::Rows(range) => group.rows(shard).range(&range).map(FetchResult::Rows),
             };
             let read = read.inspect_err(
                 |error| tracing::error!(shard = shard.0, %error, "reading rows failed"),
@@ -105,7 +111,7 @@ impl RaftLedger {
 }
 
 /// A sealed record that is queued for proposal.
-type Handed = (Fence, Bytes);
+type ProposedRecord = (Fence, Bytes);
 
 /// Proposes records in their order. Their number is bounded by the executor's records in flight.
 async fn hand_over(
@@ -120,7 +126,7 @@ async fn hand_over(
             Some(first) = returned.recv() => {
                 group.context().sleep(probe::knob!(LeasePause, LEASE_PAUSE)).await;
                 let others = iter::from_fn(|| returned.try_recv().ok());
-                let mut again: Vec<Handed> = iter::once(first).chain(others).collect();
+                let mut again: Vec<ProposedRecord> = iter::once(first).chain(others).collect();
                 again.sort();
                 for handed in again {
                     propose(&group, handed, &completed, &back).await;
@@ -138,9 +144,9 @@ async fn hand_over(
 /// appended meanwhile, the fence refuses that one.
 async fn propose(
     group: &Group,
-    (fence, bytes): Handed,
+    (fence, bytes): ProposedRecord,
     completed: &Arc<CompletionQueue>,
-    back: &mpsc::UnboundedSender<Handed>,
+    back: &mpsc::UnboundedSender<ProposedRecord>,
 ) {
     if probe::buggify!(ProposalReturned) {
         return drop(back.send((fence, bytes)));
@@ -239,7 +245,7 @@ impl Ledger for RaftLedger {
         self.group.rows(ShardId(self.group.id())).scan(range)
     }
 
-    fn fetch(&mut self, ticket: u64, want: Want) {
+    fn fetch(&mut self, ticket: u64, want: RowRequest) {
         self.completed.fetch(&self.group, ShardId(self.group.id()), ticket, want);
     }
 

@@ -20,9 +20,9 @@ use crate::codec::{
     put_option,
 };
 use crate::proposal::{
-    Entry, LogId, Member, Membership, Proposal, Snapshot, SnapshotMeta, Types, Verdict,
+    ApplyVerdict, Entry, LogId, Member, Membership, OpenraftTypes, Proposal, Snapshot, SnapshotMeta,
 };
-use crate::snapshot::Rows;
+use crate::snapshot::SnapshotRows;
 use tasks::{NodeContext, Offload};
 
 /// Most entries that are applied as one.
@@ -33,7 +33,7 @@ const APPLY_BYTES: usize = 4 << 20;
 
 /// The applied state of a group, apart from its rows.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Head {
+pub struct AppliedState {
     pub(crate) applied: Option<LogId>,
     pub(crate) membership: Membership,
     /// The current activation and its last record.
@@ -43,26 +43,26 @@ pub struct Head {
 }
 
 /// Callback for every change of the state, called once the change can be read.
-pub type Watch = Arc<dyn Fn(&Changed<'_>) + Send + Sync>;
+pub type ApplyCallback = Arc<dyn Fn(&AppliedChange<'_>) + Send + Sync>;
 
 /// A change of the state of a group.
 #[derive(Debug)]
-pub struct Changed<'a> {
+pub struct AppliedChange<'a> {
     pub group: GroupId,
     /// Index of the last entry applied.
     pub applied: u64,
     /// What was applied, in order; none when a snapshot has replaced everything.
-    pub steps: Option<&'a [Step]>,
+    pub steps: Option<&'a [AppliedRaftEntry]>,
 }
 
 /// An entry that was applied.
 #[derive(Debug)]
-pub struct Step {
+pub struct AppliedRaftEntry {
     pub index: u64,
     /// The term in which it was proposed, and by which member.
     pub reign: (u64, u64),
     /// Result of applying it.
-    pub verdict: Verdict,
+    pub verdict: ApplyVerdict,
     /// The record that took effect, if one did.
     pub record: Option<Record>,
     /// The voters from here on, if it changes the members: two sets in the middle of a change.
@@ -71,19 +71,19 @@ pub struct Step {
 
 /// The state machine of one group on one node. Clones share state.
 #[derive(Clone)]
-pub struct Machine(Arc<Inner>);
+pub struct GroupStateMachine(Arc<StateMachineInner>);
 
-struct Inner {
+struct StateMachineInner {
     group: GroupId,
     engine: Arc<dyn Engine>,
     offload: Offload,
-    head: watch::Sender<Head>,
-    watch: Watch,
+    head: watch::Sender<AppliedState>,
+    watch: ApplyCallback,
     /// Held while rows change; whether the member still may change them.
     is_open: RwLock<bool>,
 }
 
-impl Head {
+impl AppliedState {
     fn encode(&self) -> Bytes {
         let mut to = Vec::new();
         put_option(&mut to, self.applied.as_ref(), put_log_id);
@@ -126,35 +126,35 @@ impl Head {
     }
 
     /// Applies an entry to the head. Returns the verdict, and the record if it takes effect.
-    pub(crate) fn take(&mut self, entry: Entry) -> io::Result<(Verdict, Option<Record>)> {
+    pub(crate) fn take(&mut self, entry: Entry) -> io::Result<(ApplyVerdict, Option<Record>)> {
         self.applied = Some(entry.log_id);
         match entry.payload {
-            EntryPayload::Blank => Ok((Verdict::Nothing, None)),
+            EntryPayload::Blank => Ok((ApplyVerdict::Nothing, None)),
             EntryPayload::Membership(members) => {
                 self.membership = Membership::new(Some(entry.log_id), members);
-                Ok((Verdict::Nothing, None))
+                Ok((ApplyVerdict::Nothing, None))
             }
             EntryPayload::Normal(Proposal::Claim) => {
                 self.fence = Fence { activation: entry.log_id.index(), sequence: 0 };
-                Ok((Verdict::Claimed, None))
+                Ok((ApplyVerdict::Claimed, None))
             }
             EntryPayload::Normal(Proposal::Record(bytes)) => self.record(&bytes),
         }
     }
 
-    fn record(&mut self, bytes: &Bytes) -> io::Result<(Verdict, Option<Record>)> {
+    fn record(&mut self, bytes: &Bytes) -> io::Result<(ApplyVerdict, Option<Record>)> {
         let record = Record::decode(bytes)
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("{error:?}")))?;
         if !record.follows(self.fence, self.time) && !probe::mutant!(FenceUnchecked) {
             probe::sometimes!(FenceRefused);
-            return Ok((Verdict::Refused, None));
+            return Ok((ApplyVerdict::Refused, None));
         }
         (self.fence, self.time) = (record.fence, self.time.max(record.time));
-        Ok((Verdict::Accepted, Some(record)))
+        Ok((ApplyVerdict::Accepted, Some(record)))
     }
 }
 
-impl Machine {
+impl GroupStateMachine {
     /// Restores the state of a group from the engine.
     ///
     /// # Errors
@@ -165,16 +165,16 @@ impl Machine {
         engine: Arc<dyn Engine>,
         offload: Offload,
         mark: Option<&Mark>,
-        watch: Watch,
+        watch: ApplyCallback,
     ) -> Result<Self, Malformed> {
-        let head = mark.map(|it| Head::decode(it.detail.clone())).transpose()?;
+        let head = mark.map(|it| AppliedState::decode(it.detail.clone())).transpose()?;
         let head = watch::Sender::new(head.unwrap_or_default());
         let is_open = RwLock::new(true);
-        Ok(Self(Arc::new(Inner { group, engine, offload, head, watch, is_open })))
+        Ok(Self(Arc::new(StateMachineInner { group, engine, offload, head, watch, is_open })))
     }
 
     /// The applied state of the group on this node.
-    pub fn head(&self) -> Head {
+    pub fn head(&self) -> AppliedState {
         self.0.head.borrow().clone()
     }
 
@@ -213,7 +213,7 @@ impl Machine {
         if *is_open { Ok(is_open) } else { Err(io::Error::other("the Raft member has stopped")) }
     }
 
-    async fn apply_batch(&self, batch: Vec<EntryResponder<Types>>) -> io::Result<()> {
+    async fn apply_batch(&self, batch: Vec<EntryResponder<OpenraftTypes>>) -> io::Result<()> {
         let _open = self.open().await?;
         let (inner, mut head) = (&self.0, self.head());
         let (mut steps, mut verdicts) = (Vec::new(), Vec::with_capacity(batch.len()));
@@ -223,7 +223,7 @@ impl Machine {
             let voters = voters(&entry);
             let (verdict, record) = head.take(entry)?;
             verdicts.push((verdict, responder));
-            steps.push(Step { index, reign, verdict, record, voters });
+            steps.push(AppliedRaftEntry { index, reign, verdict, record, voters });
         }
         let writes = steps.iter().filter_map(|it| it.record.as_ref()).flat_map(|it| &it.writes);
         let change = |it: &Write| Change { key: it.key.clone(), value: it.value.clone() };
@@ -237,7 +237,7 @@ impl Machine {
         probe::sometimes!(RowsFull, matches!(written, Err(EngineError::Full)));
         written.map_err(io::Error::other)?;
         inner.head.send_replace(head);
-        (inner.watch)(&Changed { group, applied, steps: Some(&steps) });
+        (inner.watch)(&AppliedChange { group, applied, steps: Some(&steps) });
         send_verdicts(verdicts);
         Ok(())
     }
@@ -255,7 +255,7 @@ fn voters(entry: &Entry) -> Vec<BTreeSet<Member>> {
     sets.map(|it| it.iter().copied().map(Member::of).collect()).collect()
 }
 
-fn send_verdicts(verdicts: Vec<(Verdict, Option<ApplyResponder<Types>>)>) {
+fn send_verdicts(verdicts: Vec<(ApplyVerdict, Option<ApplyResponder<OpenraftTypes>>)>) {
     for (verdict, responder) in verdicts {
         if let Some(responder) = responder {
             responder.send(verdict);
@@ -264,9 +264,9 @@ fn send_verdicts(verdicts: Vec<(Verdict, Option<ApplyResponder<Types>>)>) {
 }
 
 /// Waits for the first entry, then takes those that are ready, up to the limits.
-async fn next_batch<S>(entries: &mut S) -> io::Result<Vec<EntryResponder<Types>>>
+async fn next_batch<S>(entries: &mut S) -> io::Result<Vec<EntryResponder<OpenraftTypes>>>
 where
-    S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
+    S: Stream<Item = io::Result<EntryResponder<OpenraftTypes>>> + Unpin + Send,
 {
     let (mut batch, mut bytes) = (Vec::new(), 0);
     let mut next = entries.next().await;
@@ -290,8 +290,8 @@ fn record_bytes(entry: &Entry) -> usize {
     }
 }
 
-impl RaftStateMachine<Types> for Machine {
-    type SnapshotData = Rows;
+impl RaftStateMachine<OpenraftTypes> for GroupStateMachine {
+    type SnapshotData = SnapshotRows;
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
@@ -301,7 +301,7 @@ impl RaftStateMachine<Types> for Machine {
 
     async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
     where
-        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
+        S: Stream<Item = io::Result<EntryResponder<OpenraftTypes>>> + Unpin + Send,
     {
         loop {
             let batch = next_batch(&mut entries).await?;
@@ -316,15 +316,15 @@ impl RaftStateMachine<Types> for Machine {
         self.clone()
     }
 
-    async fn install_snapshot(&mut self, _: &SnapshotMeta, rows: Rows) -> io::Result<()> {
+    async fn install_snapshot(&mut self, _: &SnapshotMeta, rows: SnapshotRows) -> io::Result<()> {
         let _open = self.open().await?;
         let (install, detail) = match rows {
-            Rows::Received { install, detail } => (install, detail),
+            SnapshotRows::Received { install, detail } => (install, detail),
             // At its start openraft offers what the engine holds anyway.
-            Rows::Here(view) if view.mark().applied <= self.head().index() => return Ok(()),
-            Rows::Here(mut view) => (self.copy(&mut *view)?, view.mark().detail.clone()),
+            SnapshotRows::Here(view) if view.mark().applied <= self.head().index() => return Ok(()),
+            SnapshotRows::Here(mut view) => (self.copy(&mut *view)?, view.mark().detail.clone()),
         };
-        let head = Head::decode(detail.clone())?;
+        let head = AppliedState::decode(detail.clone())?;
         let applied = head.index();
         if probe::mutant!(MarkBeforeRows) {
             let (changes, detail) = (Vec::new(), detail.clone());
@@ -337,7 +337,7 @@ impl RaftStateMachine<Types> for Machine {
         installed.map_err(io::Error::other)?;
         probe::sometimes!(SnapshotInstalled);
         self.0.head.send_replace(head);
-        (self.0.watch)(&Changed { group: self.0.group, applied, steps: None });
+        (self.0.watch)(&AppliedChange { group: self.0.group, applied, steps: None });
         Ok(())
     }
 
@@ -352,7 +352,7 @@ impl RaftStateMachine<Types> for Machine {
 /// Rows that are copied at once, in bytes.
 const COPY_BYTES: usize = 256 * 1024;
 
-impl Machine {
+impl GroupStateMachine {
     fn copy(&self, view: &mut dyn engine::Snapshot) -> io::Result<Box<dyn engine::Install>> {
         let mut install = self.0.engine.install(self.0.group).map_err(io::Error::other)?;
         while let Some(rows) = view.next_chunk(COPY_BYTES).map_err(io::Error::other)? {
@@ -368,13 +368,14 @@ impl Machine {
         let rows = rows.map_err(io::Error::other)?;
         let detail = rows.mark().detail.clone();
         // Before the first entry there is no mark.
-        let head = if detail.is_empty() { Head::default() } else { Head::decode(detail)? };
-        Ok(Snapshot { meta: head.meta(), snapshot: Rows::Here(rows) })
+        let head =
+            if detail.is_empty() { AppliedState::default() } else { AppliedState::decode(detail)? };
+        Ok(Snapshot { meta: head.meta(), snapshot: SnapshotRows::Here(rows) })
     }
 }
 
-impl RaftSnapshotBuilder<Types> for Machine {
-    type SnapshotData = Rows;
+impl RaftSnapshotBuilder<OpenraftTypes> for GroupStateMachine {
+    type SnapshotData = SnapshotRows;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         self.take_snapshot().await
@@ -404,10 +405,10 @@ mod tests {
     fn arbitrary_input_is_a_head_or_refused() {
         let applied = Some(LogId::new(LeaderId { term: 3, node_id: 1 }, 7));
         let fence = Fence { activation: 5, sequence: 2 };
-        let head = Head { applied, fence, time: Time(9), ..Head::default() };
+        let head = AppliedState { applied, fence, time: Time(9), ..AppliedState::default() };
         fuzz::target("raft-head").seeds([head.encode()]).run(|bytes| {
             let bytes = Bytes::copy_from_slice(bytes);
-            if let Ok(head) = Head::decode(bytes.clone()) {
+            if let Ok(head) = AppliedState::decode(bytes.clone()) {
                 assert_eq!(head.encode(), bytes);
             }
         });

@@ -24,11 +24,11 @@ use crate::acks::Acks;
 use crate::commits::{self, AwaitedCommits};
 use crate::group::ClusterRelease;
 use crate::peers::{NoAnswer, Peers, Topic};
-use crate::proposal::{LogId, Member, Snapshot, Types, Vote};
-use crate::returning::Report;
-use crate::snapshot::{self, Rows};
-use crate::watchdog::Watchdog;
-use crate::wire::{Answer, AppendAnswer, Question};
+use crate::proposal::{LogId, Member, OpenraftTypes, Snapshot, Vote};
+use crate::returning::RejoinReport;
+use crate::snapshot::{self, SnapshotRows};
+use crate::watchdog::RequestWatchdog;
+use crate::wire::{AppendOutcome, RaftRequest, RaftResponse};
 
 /// Most appends in flight to one member. They queue for the follower's disk; without a limit they get tiny, and cost
 /// twice the CPU.
@@ -41,7 +41,7 @@ const APPEND_TIMEOUT: Duration = Duration::from_millis(500);
 /// Timeout for a member's report about another member: a round trip between regions, and as much again.
 pub(crate) const REPORT_TIMEOUT: Duration = Duration::from_millis(400);
 
-type Failure = Unreachable<Types>;
+type RaftRpcFailure = Unreachable<OpenraftTypes>;
 
 /// A member's clients for all other members.
 #[derive(Clone)]
@@ -64,7 +64,7 @@ pub(crate) struct MemberClient {
     awaited: AwaitedCommits,
     /// The lane of its appends.
     lane: Lane,
-    watchdog: Watchdog,
+    watchdog: RequestWatchdog,
     /// The vote and the end of the last append with entries, until that is answered.
     unanswered: Arc<Shared<Option<(Vote, LogId)>>>,
 }
@@ -83,14 +83,14 @@ pub fn address(body: &mut Bytes) -> Option<(GroupId, Member)> {
 
 /// The error response for a member that is not on this node, perhaps not yet. It spares the sender a timeout.
 pub fn not_here() -> Bytes {
-    Answer::Failed("the node has no such Raft member".to_owned()).encode()
+    RaftResponse::Failed("the node has no such Raft member".to_owned()).encode()
 }
 
 impl MemberClients {
     pub(crate) fn client(&self, to: Member) -> MemberClient {
         let Self { group, peers, release, acks, awaited } = self.clone();
         let (lane, watchdog, unanswered) =
-            (Lane::usual(group), Watchdog::default(), Arc::default());
+            (Lane::usual(group), RequestWatchdog::default(), Arc::default());
         MemberClient { group, to, peers, release, acks, awaited, lane, watchdog, unanswered }
     }
 }
@@ -98,27 +98,35 @@ impl MemberClients {
 impl MemberClient {
     pub(crate) async fn ask(
         &self,
-        question: &Question,
+        question: &RaftRequest,
         limit: Duration,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<RaftResponse, RaftRpcFailure> {
         let answer = self.answer(question, limit).await?;
-        if let Answer::Failed(why) = answer {
-            return Err(Failure::from_string(why));
+        if let RaftResponse::Failed(why) = answer {
+            return Err(RaftRpcFailure::from_string(why));
         }
         Ok(answer)
     }
 
     /// Requests a member's report about a restarting member. A member of an earlier release reports nothing.
-    pub(crate) async fn ask_report(&self, member: u64, last: Option<LogId>) -> Option<Report> {
-        let question = Question::Return { member, last };
+    pub(crate) async fn ask_report(
+        &self,
+        member: u64,
+        last: Option<LogId>,
+    ) -> Option<RejoinReport> {
+        let question = RaftRequest::Return { member, last };
         let answer = self.answer(&question, REPORT_TIMEOUT).await.ok()?;
-        if let Answer::Return(report) = answer {
+        if let RaftResponse::Return(report) = answer {
             return Some(report);
         }
-        answer.is_of_earlier_release().then(Report::default)
+        answer.is_of_earlier_release().then(RejoinReport::default)
     }
 
-    async fn answer(&self, question: &Question, limit: Duration) -> Result<Answer, Failure> {
+    async fn answer(
+        &self,
+        question: &RaftRequest,
+        limit: Duration,
+    ) -> Result<RaftResponse, RaftRpcFailure> {
         let mut body = Vec::new();
         body.put_u32_le(self.group);
         body.put_u64_le(self.to.id());
@@ -131,21 +139,22 @@ impl MemberClient {
             answer = asked.answer() => answer,
             () = self.watchdog.overdue(&self.peers, node, lane, limit) => Err(NoAnswer),
         };
-        let answer = answer.map_err(|_none| Failure::from_string("no answer"))?;
-        Answer::decode(answer).map_err(|malformed| Failure::from_string(malformed.to_string()))
+        let answer = answer.map_err(|_none| RaftRpcFailure::from_string("no answer"))?;
+        RaftResponse::decode(answer)
+            .map_err(|malformed| RaftRpcFailure::from_string(malformed.to_string()))
     }
 
     /// Picks the lane, so that snapshot parts delay only each other, and small requests do not queue behind entries.
-    fn lane(&self, question: &Question) -> Lane {
+    fn lane(&self, question: &RaftRequest) -> Lane {
         match question {
-            Question::Begin { .. } | Question::Rows { .. } | Question::End { .. } => {
+            RaftRequest::Begin { .. } | RaftRequest::Rows { .. } | RaftRequest::End { .. } => {
                 Lane::bulk(self.group)
             }
-            Question::Append(_) => self.lane,
-            Question::Vote(_)
-            | Question::PreVote(_)
-            | Question::Transfer(_)
-            | Question::Return { .. } => Lane::CONTROL,
+            RaftRequest::Append(_) => self.lane,
+            RaftRequest::Vote(_)
+            | RaftRequest::PreVote(_)
+            | RaftRequest::Transfer(_)
+            | RaftRequest::Return { .. } => Lane::CONTROL,
         }
     }
 
@@ -166,7 +175,7 @@ impl MemberClient {
 
     /// Asks with an empty append whether the member has the entries that it has not answered. Until it answers that, they
     /// may still be on their way or wait for its disk, and no others are sent.
-    async fn resolve_unanswered(&self) -> Result<(), Failure> {
+    async fn resolve_unanswered(&self) -> Result<(), RaftRpcFailure> {
         let unanswered =
             self.unanswered.with(|it| *it).filter(|_| !probe::mutant!(AppendTimeoutFixed));
         let Some((vote, last)) = unanswered else { return Ok(()) };
@@ -182,8 +191,8 @@ impl MemberClient {
     /// the member [asks](crate::returning) what becomes of it.
     async fn append(
         &self,
-        mut append: AppendEntriesRequest<Types>,
-    ) -> Result<AppendResult<Types>, Failure> {
+        mut append: AppendEntriesRequest<OpenraftTypes>,
+    ) -> Result<AppendResult<OpenraftTypes>, RaftRpcFailure> {
         let (vote, before) = (append.vote, append.prev_log_id);
         let last = append.entries.last().map(|it| it.log_id).or(before);
         let matched = self.acks.append(self.to.id(), vote);
@@ -195,11 +204,11 @@ impl MemberClient {
         if has_entries {
             // openraft purges nothing that it is sending. After an error it purges, and sends a snapshot.
             if self.acks.delays_purge(append.prev_log_id) {
-                return Err(Failure::from_string("the member is too far behind"));
+                return Err(RaftRpcFailure::from_string("the member is too far behind"));
             }
             self.unanswered.with(|it| *it = last.map(|last| (vote, last)));
         }
-        let (question, limit) = (Question::Append(append), self.append_timeout());
+        let (question, limit) = (RaftRequest::Append(append), self.append_timeout());
         if probe::buggify!(AppendTwice) {
             self.ask(&question, limit).await?;
         }
@@ -210,17 +219,17 @@ impl MemberClient {
         if has_entries && answer.is_err() && probe::mutant!(SilenceCounted) {
             return Ok(Ok(last));
         }
-        let Answer::Append(answer) = answer? else { return Err(strange()) };
+        let RaftResponse::Append(answer) = answer? else { return Err(strange()) };
         self.unanswered.with(|it| it.take_if(|it| (it.0, Some(it.1)) == (vote, last)));
         let result = match answer {
-            AppendAnswer::Success => Ok(last),
-            AppendAnswer::Conflict if before <= matched && !probe::mutant!(LossForgiven) => {
-                return Err(Failure::from_string("the log of the member went back"));
+            AppendOutcome::Success => Ok(last),
+            AppendOutcome::Conflict if before <= matched && !probe::mutant!(LossForgiven) => {
+                return Err(RaftRpcFailure::from_string("the log of the member went back"));
             }
-            AppendAnswer::Conflict => {
+            AppendOutcome::Conflict => {
                 Err(AppendError::Conflict { log_id: before.ok_or_else(strange)?, hint: None })
             }
-            AppendAnswer::HigherVote(higher) => return Ok(Err(AppendError::HigherVote(higher))),
+            AppendOutcome::HigherVote(higher) => return Ok(Err(AppendError::HigherVote(higher))),
         };
         let now = self.peers.context().now();
         self.acks.accepted(self.to.id(), vote, last.filter(|_| result.is_ok()), now);
@@ -229,27 +238,27 @@ impl MemberClient {
 
     async fn ballot(
         &self,
-        question: Question,
+        question: RaftRequest,
         limit: Duration,
-    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+    ) -> Result<VoteResponse<OpenraftTypes>, RPCError<OpenraftTypes>> {
         let answer = self.ask(&question, limit).await?;
         if probe::buggify!(VoteUnanswered) {
             return Err(strange().into());
         }
-        let Answer::Vote(answer) = answer else { return Err(strange().into()) };
+        let RaftResponse::Vote(answer) = answer else { return Err(strange().into()) };
         Ok(answer)
     }
 }
 
-pub(crate) fn strange() -> Failure {
-    Failure::from_string("the response belongs to another request")
+pub(crate) fn strange() -> RaftRpcFailure {
+    RaftRpcFailure::from_string("the response belongs to another request")
 }
 
 /// Matched entries stay matched: an append that contradicts this was reordered, and counts as lost.
 fn in_order(
     matched: &mut Option<LogId>,
-    answer: AppendResult<Types>,
-) -> Result<AppendResult<Types>, RPCError<Types>> {
+    answer: AppendResult<OpenraftTypes>,
+) -> Result<AppendResult<OpenraftTypes>, RPCError<OpenraftTypes>> {
     match &answer {
         Err(AppendError::Conflict { log_id: at, .. })
             if matched.as_ref().is_some_and(|it| at <= it) =>
@@ -265,7 +274,7 @@ fn in_order(
     }
 }
 
-impl RaftNetworkFactory<Types> for MemberClients {
+impl RaftNetworkFactory<OpenraftTypes> for MemberClients {
     type Network = MemberClient;
 
     async fn new_client(&mut self, to: u64, _: &EmptyNode) -> MemberClient {
@@ -277,14 +286,14 @@ impl RaftNetworkFactory<Types> for MemberClients {
     }
 }
 
-impl RaftNetworkV2<Types> for MemberClient {
-    type SnapshotData = Rows;
+impl RaftNetworkV2<OpenraftTypes> for MemberClient {
+    type SnapshotData = SnapshotRows;
 
     async fn append_entries(
         &mut self,
-        append: AppendEntriesRequest<Types>,
+        append: AppendEntriesRequest<OpenraftTypes>,
         _: RPCOption,
-    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<OpenraftTypes>, RPCError<OpenraftTypes>> {
         Ok(self.append(append).await?)
     }
 
@@ -292,9 +301,9 @@ impl RaftNetworkV2<Types> for MemberClient {
         &mut self,
         input: S,
         _: RPCOption,
-    ) -> BoxFuture<'_, Result<Results<'_>, RPCError<Types>>>
+    ) -> BoxFuture<'_, Result<AppendResults<'_>, RPCError<OpenraftTypes>>>
     where
-        S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
+        S: Stream<Item = AppendEntriesRequest<OpenraftTypes>> + Send + Unpin + 'static,
     {
         let (client, node) = (self.clone(), NodeId(self.to.node));
         // Requests wait for the roster during a split or a migration.
@@ -322,20 +331,20 @@ impl RaftNetworkV2<Types> for MemberClient {
     /// replace the leader. No read relies on a lease.
     async fn vote(
         &mut self,
-        mut ballot: VoteRequest<Types>,
+        mut ballot: VoteRequest<OpenraftTypes>,
         option: RPCOption,
-    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+    ) -> Result<VoteResponse<OpenraftTypes>, RPCError<OpenraftTypes>> {
         ballot.leadership_transfer_from = Some(ballot.vote);
-        self.ballot(Question::Vote(ballot), option.soft_ttl()).await
+        self.ballot(RaftRequest::Vote(ballot), option.soft_ttl()).await
     }
 
     /// Not optional: openraft's default grants without asking.
     async fn pre_vote(
         &mut self,
-        ballot: VoteRequest<Types>,
+        ballot: VoteRequest<OpenraftTypes>,
         option: RPCOption,
-    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.ballot(Question::PreVote(ballot), option.soft_ttl()).await
+    ) -> Result<VoteResponse<OpenraftTypes>, RPCError<OpenraftTypes>> {
+        self.ballot(RaftRequest::PreVote(ballot), option.soft_ttl()).await
     }
 
     async fn full_snapshot(
@@ -344,7 +353,7 @@ impl RaftNetworkV2<Types> for MemberClient {
         snapshot: Snapshot,
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         option: RPCOption,
-    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+    ) -> Result<SnapshotResponse<OpenraftTypes>, StreamingError<OpenraftTypes>> {
         let last = snapshot.meta.last_log_id;
         self.acks.append(self.to.id(), vote);
         self.acks.snapshot(self.to.id(), last.map_or(0, |it| it.index()));
@@ -361,13 +370,14 @@ impl RaftNetworkV2<Types> for MemberClient {
 
     async fn transfer_leader(
         &mut self,
-        transfer: TransferLeaderRequest<Types>,
+        transfer: TransferLeaderRequest<OpenraftTypes>,
         option: RPCOption,
-    ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        let answer = self.ask(&Question::Transfer(transfer), option.soft_ttl()).await?;
-        let Answer::Done = answer else { return Err(strange().into()) };
+    ) -> Result<TransferLeaderResponse<OpenraftTypes>, RPCError<OpenraftTypes>> {
+        let answer = self.ask(&RaftRequest::Transfer(transfer), option.soft_ttl()).await?;
+        let RaftResponse::Done = answer else { return Err(strange().into()) };
         Ok(Ok(()))
     }
 }
 
-type Results<'s> = BoxStream<'s, Result<AppendResult<Types>, RPCError<Types>>>;
+type AppendResults<'s> =
+    BoxStream<'s, Result<AppendResult<OpenraftTypes>, RPCError<OpenraftTypes>>>;

@@ -28,26 +28,26 @@ pub enum Topic {
 
 /// Request and response messaging with the other nodes. Clones share state.
 #[derive(Clone)]
-pub struct Peers(Arc<Inner>);
+pub struct Peers(Arc<PeersInner>);
 
-struct Inner {
+struct PeersInner {
     me: NodeId,
     context: NodeContext,
     transport: Arc<dyn Transport>,
-    calls: Shared<Calls>,
+    calls: Shared<PendingPeerCalls>,
     /// Whether it hears no other node.
     is_alone: AtomicBool,
 }
 
 #[derive(Default)]
-struct Calls {
+struct PendingPeerCalls {
     last: u64,
-    waiting: BTreeMap<u64, Call>,
+    waiting: BTreeMap<u64, PendingPeerCall>,
     /// Sender and number of each request that this node is handling.
     in_progress: BTreeSet<(NodeId, u64)>,
 }
 
-struct Call {
+struct PendingPeerCall {
     to: NodeId,
     topic: Topic,
     answer: oneshot::Sender<Bytes>,
@@ -66,12 +66,12 @@ pub struct Incoming {
     pub topic: Topic,
     pub body: Bytes,
     /// Where an answer goes, if one is expected.
-    pub question: Option<Question>,
+    pub question: Option<PeerRequest>,
 }
 
 /// A request that waits for its answer.
 #[derive(Clone, Copy, Debug)]
-pub struct Question {
+pub struct PeerRequest {
     from: NodeId,
     lane: Lane,
     number: u64,
@@ -93,8 +93,17 @@ const HEAD_BYTES: usize = 15;
 impl Peers {
     pub fn new(me: NodeId, context: NodeContext, transport: Arc<dyn Transport>) -> Self {
         // A random start, so that a late response to an earlier run of the node matches no request.
-        let calls = Shared::new(Calls { last: context.seed() >> 16, ..Calls::default() });
-        Self(Arc::new(Inner { me, context, transport, calls, is_alone: AtomicBool::new(false) }))
+        let calls = Shared::new(PendingPeerCalls {
+            last: context.seed() >> 16,
+            ..PendingPeerCalls::default()
+        });
+        Self(Arc::new(PeersInner {
+            me,
+            context,
+            transport,
+            calls,
+            is_alone: AtomicBool::new(false),
+        }))
     }
 
     pub fn me(&self) -> NodeId {
@@ -108,7 +117,12 @@ impl Peers {
 
     /// Sends without expecting an answer.
     pub fn notify(&self, to: NodeId, lane: Lane, topic: Topic, body: &[u8]) {
-        self.send(to, lane, Head { kind: NOTIFY, topic: topic as u8, number: 0 }, body);
+        self.send(
+            to,
+            lane,
+            PeerMessageHeader { kind: NOTIFY, topic: topic as u8, number: 0 },
+            body,
+        );
     }
 
     /// Sends a request, and waits at most `limit` for the response, by this node's clock.
@@ -128,37 +142,39 @@ impl Peers {
     }
 
     /// Sends a request, whose response can be awaited in several steps.
-    pub fn begin(&self, to: NodeId, lane: Lane, topic: Topic, body: &[u8]) -> Asked<'_> {
+    pub fn begin(&self, to: NodeId, lane: Lane, topic: Topic, body: &[u8]) -> PeerCallGuard<'_> {
         let (answer, receiver) = oneshot::channel();
         let number = self.0.calls.with(|calls| {
             calls.last += 1;
-            calls.waiting.insert(calls.last, Call { to, topic, answer, is_in_progress: false });
+            calls
+                .waiting
+                .insert(calls.last, PendingPeerCall { to, topic, answer, is_in_progress: false });
             calls.last
         });
-        self.send(to, lane, Head { kind: ASK, topic: topic as u8, number }, body);
-        Asked { peers: self, to, lane, number, receiver }
+        self.send(to, lane, PeerMessageHeader { kind: ASK, topic: topic as u8, number }, body);
+        PeerCallGuard { peers: self, to, lane, number, receiver }
     }
 
     /// Sends a request that the other node answers at once: a quorum read of no groups.
-    pub(crate) fn ping(&self, to: NodeId, lane: Lane) -> Asked<'_> {
+    pub(crate) fn ping(&self, to: NodeId, lane: Lane) -> PeerCallGuard<'_> {
         self.begin(to, lane, Topic::LogEnds, &[])
     }
 
     /// Registers a request as in progress, so that its sender can tell a slow response from a lost one.
-    pub fn work_on(&self, question: Question) -> InProgress {
+    pub fn work_on(&self, question: PeerRequest) -> InProgress {
         self.0.calls.with(|calls| calls.in_progress.insert((question.from, question.number)));
         InProgress { peers: self.clone(), question }
     }
 
     /// Sends the response to a request.
-    pub fn answer(&self, question: Question, body: &[u8]) {
-        let Question { from, lane, number } = question;
-        self.send(from, lane, Head { kind: ANSWER, topic: 0, number }, body);
+    pub fn answer(&self, question: PeerRequest, body: &[u8]) {
+        let PeerRequest { from, lane, number } = question;
+        self.send(from, lane, PeerMessageHeader { kind: ANSWER, topic: 0, number }, body);
     }
 
     /// Fails all requests about `topic` that wait for an answer of a node. Returns whether there were any.
     pub fn give_up(&self, node: NodeId, topic: Topic) -> bool {
-        let is_in_vain = |call: &Call| call.to == node && call.topic == topic;
+        let is_in_vain = |call: &PendingPeerCall| call.to == node && call.topic == topic;
         self.0.calls.with(|calls| {
             let before = calls.waiting.len();
             calls.waiting.retain(|_, call| !is_in_vain(call));
@@ -179,7 +195,12 @@ impl Peers {
 
     /// Calls a node, which responds if it receives the call.
     pub fn call(&self, to: NodeId) {
-        self.send(to, Lane::CONTROL, Head { kind: CALL, topic: Topic::Node as u8, number: 0 }, &[]);
+        self.send(
+            to,
+            Lane::CONTROL,
+            PeerMessageHeader { kind: CALL, topic: Topic::Node as u8, number: 0 },
+            &[],
+        );
     }
 
     /// Notes that another node was heard. Returns whether the message is only a call.
@@ -201,12 +222,17 @@ impl Peers {
                 let topic = [Topic::Raft, Topic::Node, Topic::Rpc, Topic::LogEnds]
                     .into_iter()
                     .find(|it| *it as u8 == topic)?;
-                let question = (kind == ASK).then_some(Question { from, lane, number });
+                let question = (kind == ASK).then_some(PeerRequest { from, lane, number });
                 return Some(Incoming { from, topic, body: message, question });
             }
             ANSWER => self.settle(from, number, message),
             INQUIRY if self.0.calls.with(|it| it.in_progress.contains(&(from, number))) => {
-                self.send(from, lane, Head { kind: IN_PROGRESS, topic: 0, number }, &[]);
+                self.send(
+                    from,
+                    lane,
+                    PeerMessageHeader { kind: IN_PROGRESS, topic: 0, number },
+                    &[],
+                );
             }
             IN_PROGRESS => self.0.calls.with(|calls| {
                 if let Some(call) = calls.waiting.get_mut(&number).filter(|it| it.to == from) {
@@ -229,8 +255,8 @@ impl Peers {
         }
     }
 
-    fn send(&self, to: NodeId, lane: Lane, head: Head, body: &[u8]) {
-        let Head { kind, topic, number } = head;
+    fn send(&self, to: NodeId, lane: Lane, head: PeerMessageHeader, body: &[u8]) {
+        let PeerMessageHeader { kind, topic, number } = head;
         if kind != CALL && self.0.is_alone.load(Ordering::Relaxed) {
             return;
         }
@@ -247,7 +273,7 @@ impl Peers {
 
 /// Header of a message.
 #[derive(Clone, Copy)]
-struct Head {
+struct PeerMessageHeader {
     kind: u8,
     topic: u8,
     /// Number of the request; 0 if there is none.
@@ -255,7 +281,7 @@ struct Head {
 }
 
 /// A pending request to another node. Dropping it unregisters the request.
-pub struct Asked<'a> {
+pub struct PeerCallGuard<'a> {
     peers: &'a Peers,
     to: NodeId,
     lane: Lane,
@@ -263,7 +289,7 @@ pub struct Asked<'a> {
     receiver: oneshot::Receiver<Bytes>,
 }
 
-impl Asked<'_> {
+impl PeerCallGuard<'_> {
     /// Waits for the answer at most for `limit`, by this node's clock. None: it may still come.
     pub async fn within(&mut self, limit: Duration) -> Option<Result<Bytes, NoAnswer>> {
         let answer = timeout(self.peers.0.context.true_time(limit), &mut self.receiver).await;
@@ -280,7 +306,7 @@ impl Asked<'_> {
         self.peers.0.calls.with(|calls| {
             calls.waiting.entry(self.number).and_modify(|it| it.is_in_progress = false);
         });
-        let head = Head { kind: INQUIRY, topic: 0, number: self.number };
+        let head = PeerMessageHeader { kind: INQUIRY, topic: 0, number: self.number };
         self.peers.send(self.to, self.lane, head, &[]);
     }
 
@@ -293,7 +319,7 @@ impl Asked<'_> {
     }
 }
 
-impl Drop for Asked<'_> {
+impl Drop for PeerCallGuard<'_> {
     fn drop(&mut self) {
         self.peers.0.calls.with(|calls| calls.waiting.remove(&self.number));
     }
@@ -302,7 +328,7 @@ impl Drop for Asked<'_> {
 /// A request that this node is handling. Inquiries about it are confirmed until this is dropped.
 pub struct InProgress {
     peers: Peers,
-    question: Question,
+    question: PeerRequest,
 }
 
 impl InProgress {
@@ -316,7 +342,7 @@ impl InProgress {
 
 impl Drop for InProgress {
     fn drop(&mut self) {
-        let Question { from, number, .. } = self.question;
+        let PeerRequest { from, number, .. } = self.question;
         self.peers.0.calls.with(|calls| calls.in_progress.remove(&(from, number)));
     }
 }
@@ -324,7 +350,7 @@ impl Drop for InProgress {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tasks::Drift;
+    use tasks::ClockDrift;
 
     /// Keeps the last message.
     #[derive(Default)]
@@ -338,8 +364,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn replication_resumes_at_once_when_a_node_is_back() {
-        let peers =
-            Peers::new(NodeId(1), NodeContext::new(1, Drift::default()), Arc::new(Last::default()));
+        let peers = Peers::new(
+            NodeId(1),
+            NodeContext::new(1, ClockDrift::default()),
+            Arc::new(Last::default()),
+        );
         let (context, began) = (peers.context().clone(), peers.context().now());
         let lane = Lane::usual(7);
         let limit = Duration::from_secs(1);
@@ -361,13 +390,13 @@ mod tests {
     async fn only_a_question_in_progress_is_confirmed() {
         let last = Arc::new(Last::default());
         let [one, two] = [1, 2].map(|it| {
-            let context = NodeContext::new(it.into(), Drift::default());
+            let context = NodeContext::new(it.into(), ClockDrift::default());
             Peers::new(NodeId(it), context, Arc::clone(&last) as Arc<dyn Transport>)
         });
         let sent = || last.0.with(std::mem::take);
         let mut asked = one.begin(NodeId(2), Lane::usual(7), Topic::Node, b"body");
         let question = two.receive(NodeId(1), sent()).unwrap().question.unwrap();
-        let is_confirmed = |asked: &Asked<'_>| {
+        let is_confirmed = |asked: &PeerCallGuard<'_>| {
             asked.inquire();
             assert!(two.receive(NodeId(1), sent()).is_none());
             assert!(one.receive(NodeId(2), sent()).is_none());
@@ -388,7 +417,7 @@ mod tests {
     fn arbitrary_input_is_taken_in_or_dropped() {
         let last = Arc::new(Last::default());
         let transport = Arc::clone(&last) as Arc<dyn Transport>;
-        let peers = Peers::new(NodeId(1), NodeContext::new(1, Drift::default()), transport);
+        let peers = Peers::new(NodeId(1), NodeContext::new(1, ClockDrift::default()), transport);
         peers.notify(NodeId(2), Lane::bulk(7), Topic::Raft, b"body");
         let seed = last.0.with(|it| it.clone());
         fuzz::target("peers").seeds([seed]).run(|bytes| {

@@ -9,12 +9,12 @@ use openraft::raft::responder::Responder;
 use openraft::type_config::alias;
 use openraft::{ChangeMembers, EntryPayload, RaftTypeConfig};
 
-use crate::machine::Machine;
-use crate::scheduler::Scheduler;
+use crate::machine::GroupStateMachine;
+use crate::scheduler::RaftAsyncRuntime;
 
 /// Type configuration for openraft.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Types;
+pub struct OpenraftTypes;
 
 /// What is proposed to a group.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -27,7 +27,7 @@ pub enum Proposal {
 
 /// Result of applying an entry, equal on every replica.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Verdict {
+pub enum ApplyVerdict {
     /// The entry was openraft's own.
     Nothing,
     /// An activation has begun.
@@ -41,9 +41,9 @@ pub enum Verdict {
 /// Calls back with the outcome of a proposal.
 pub struct ProposalCallback<T>(pub(crate) Box<dyn FnOnce(T) + Send>);
 
-impl RaftTypeConfig for Types {
+impl RaftTypeConfig for OpenraftTypes {
     type D = Proposal;
-    type R = Verdict;
+    type R = ApplyVerdict;
     type NodeId = u64;
     type Node = EmptyNode;
     type Term = u64;
@@ -53,7 +53,7 @@ impl RaftTypeConfig for Types {
     type MembershipEdit = ChangeMembers<u64, EmptyNode>;
     type Payload = EntryPayload<Proposal, Self::Membership>;
     type Entry = openraft::Entry<Self::LeaderId, Self::Payload>;
-    type AsyncRuntime = Scheduler;
+    type AsyncRuntime = RaftAsyncRuntime;
     type Responder<T>
         = ProposalCallback<T>
     where
@@ -65,7 +65,7 @@ impl RaftTypeConfig for Types {
     type ErrorSource = BoxedErrorSource;
 }
 
-impl<T: Send + 'static> Responder<Types, T> for ProposalCallback<T> {
+impl<T: Send + 'static> Responder<OpenraftTypes, T> for ProposalCallback<T> {
     fn on_complete(self, outcome: T) {
         (self.0)(outcome);
     }
@@ -81,12 +81,12 @@ impl fmt::Display for Proposal {
 }
 
 /// A handle on one group's replication.
-pub(crate) type Raft = openraft::Raft<Types, Machine>;
+pub(crate) type Raft = openraft::Raft<OpenraftTypes, GroupStateMachine>;
 pub(crate) type LeaderId = leader_id_adv::LeaderId<u64, u64>;
-pub(crate) type Vote = alias::VoteOf<Types>;
-pub(crate) type LogId = alias::LogIdOf<Types>;
-pub(crate) type Entry = alias::EntryOf<Types>;
+pub(crate) type Vote = alias::VoteOf<OpenraftTypes>;
+pub(crate) type LogId = alias::LogIdOf<OpenraftTypes>;
+pub(crate) type Entry = alias::EntryOf<OpenraftTypes>;
 pub(crate) type Members = openraft::Membership<u64, EmptyNode>;
-pub(crate) type Membership = alias::StoredMembershipOf<Types>;
-pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<Types>;
-pub(crate) type Snapshot = alias::SnapshotOf<Types, crate::snapshot::Rows>;
+pub(crate) type Membership = alias::StoredMembershipOf<OpenraftTypes>;
+pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<OpenraftTypes>;
+pub(crate) type Snapshot = alias::SnapshotOf<OpenraftTypes, crate::snapshot::SnapshotRows>;

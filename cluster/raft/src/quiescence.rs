@@ -11,10 +11,10 @@ use crate::group::Group;
 
 /// Whether a member runs its timers.
 #[derive(Debug, Default)]
-pub(crate) struct Quiescence(watch::Sender<State>);
+pub(crate) struct Quiescence(watch::Sender<QuiescenceState>);
 
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-enum State {
+enum QuiescenceState {
     #[default]
     Active,
     /// It leads, and sends no heartbeats.
@@ -27,26 +27,28 @@ impl Group {
     /// Stops the heartbeats of a leader whose followers do not expect any.
     pub fn quiesce_leader(&self) {
         probe::sometimes!(GroupQuiesced);
-        self.enter(|_| State::Leading);
+        self.enter(|_| QuiescenceState::Leading);
     }
 
     /// Suspends a follower's election timer for a while.
     pub fn quiesce_follower(&self, duration: Duration) {
-        self.enter(|_| State::Following(self.context().now() + duration));
+        self.enter(|_| QuiescenceState::Following(self.context().now() + duration));
     }
 
     /// Starts the timers again, unless it is a follower whose time is not over. A leader sends a heartbeat at once.
     pub async fn end_quiescence(&self) {
         let now = self.context().now();
-        let stays = |it| matches!(it, State::Following(until) if now < until);
-        if self.enter(|it| if stays(it) { it } else { State::Active }) == State::Leading {
+        let stays = |it| matches!(it, QuiescenceState::Following(until) if now < until);
+        if self.enter(|it| if stays(it) { it } else { QuiescenceState::Active })
+            == QuiescenceState::Leading
+        {
             self.log_end(self.raft().trigger().heartbeat().await.map_err(|it| it.to_string()));
         }
     }
 
     /// Starts the timers again. A leader renews its lease first, without which it takes no proposal.
     pub async fn activate(&self) {
-        if self.enter(|_| State::Active) == State::Leading {
+        if self.enter(|_| QuiescenceState::Active) == QuiescenceState::Leading {
             // Boxed: few proposals come here.
             Box::pin(self.is_confirmed()).await;
         }
@@ -55,17 +57,23 @@ impl Group {
     /// Waits until the timers run.
     pub async fn active(&self) {
         // The sender is a part of the member.
-        self.quiescence().0.subscribe().wait_for(|it| *it == State::Active).await.map(drop).ok();
+        self.quiescence()
+            .0
+            .subscribe()
+            .wait_for(|it| *it == QuiescenceState::Active)
+            .await
+            .map(drop)
+            .ok();
     }
 
     /// Whether the timers are stopped.
     pub fn is_quiesced(&self) -> bool {
-        *self.quiescence().0.borrow() != State::Active
+        *self.quiescence().0.borrow() != QuiescenceState::Active
     }
 
     /// Whether it leads, and sends no heartbeats.
     pub(crate) fn is_quiesced_leader(&self) -> bool {
-        *self.quiescence().0.borrow() == State::Leading
+        *self.quiescence().0.borrow() == QuiescenceState::Leading
     }
 
     /// Starts or stops the election timer after the [gate](Group::gate) has changed.
@@ -75,18 +83,19 @@ impl Group {
     }
 
     /// Call it while the state is locked, or an older state could overwrite a newer one.
-    fn switch_timers(&self, state: State) {
+    fn switch_timers(&self, state: QuiescenceState) {
         let timers = self.raft().runtime_config();
-        timers.tick(state == State::Active);
-        timers.elect(state == State::Active && self.gate().is_open());
+        timers.tick(state == QuiescenceState::Active);
+        timers.elect(state == QuiescenceState::Active && self.gate().is_open());
     }
 
     /// Changes the state, and returns the one before.
-    fn enter(&self, next: impl FnOnce(State) -> State) -> State {
-        let mut before = State::Active;
+    fn enter(&self, next: impl FnOnce(QuiescenceState) -> QuiescenceState) -> QuiescenceState {
+        let mut before = QuiescenceState::Active;
         self.quiescence().0.send_if_modified(|state| {
             (before, *state) = (*state, next(*state));
-            let is_change = (before == State::Active) != (*state == State::Active);
+            let is_change =
+                (before == QuiescenceState::Active) != (*state == QuiescenceState::Active);
             if is_change {
                 self.switch_timers(*state);
             }

@@ -42,16 +42,16 @@ pub type Distance = Box<dyn Fn(NodeId) -> Option<Duration> + Send + Sync>;
 
 /// Client for quorum reads. Clones share state.
 #[derive(Clone)]
-pub struct QuorumReads(Arc<Inner>);
+pub struct QuorumReads(Arc<QuorumReadsInner>);
 
-struct Inner {
+struct QuorumReadsInner {
     peers: Peers,
     distance: Distance,
     /// The next batched request to each node. A node has an entry while a task sends its requests.
-    questions: Shared<BTreeMap<NodeId, Question>>,
+    questions: Shared<BTreeMap<NodeId, LogEndRequest>>,
 }
 
-type Question = BTreeMap<(GroupId, Member), Vec<oneshot::Sender<LogEnd>>>;
+type LogEndRequest = BTreeMap<(GroupId, Member), Vec<oneshot::Sender<LogEnd>>>;
 
 /// The answer of a member.
 #[derive(Clone, Copy)]
@@ -64,7 +64,7 @@ struct LogEnd {
 impl QuorumReads {
     /// Asks other nodes through `peers`, the nearest first.
     pub fn new(peers: Peers, distance: Distance) -> Self {
-        Self(Arc::new(Inner { peers, distance, questions: Shared::default() }))
+        Self(Arc::new(QuorumReadsInner { peers, distance, questions: Shared::default() }))
     }
 
     /// Whether it is proven that no activation after `activation`, which began on this member, had begun when this was called.
@@ -155,9 +155,9 @@ impl QuorumReads {
     }
 
     async fn send_all(self, node: NodeId) {
-        let next = |all: &mut BTreeMap<_, Question>| {
+        let next = |all: &mut BTreeMap<_, LogEndRequest>| {
             let question = all.remove(&node).filter(|it| !it.is_empty())?;
-            all.insert(node, Question::new());
+            all.insert(node, LogEndRequest::new());
             Some(question)
         };
         let context = self.0.peers.context();
@@ -169,7 +169,7 @@ impl QuorumReads {
         }
     }
 
-    async fn send(self, node: NodeId, question: Question) -> Option<()> {
+    async fn send(self, node: NodeId, question: LogEndRequest) -> Option<()> {
         let mut body = Vec::new();
         for (group, member) in question.keys() {
             body.put_u32_le(*group);

@@ -5,9 +5,12 @@ use openraft::raft::ReadPolicy;
 use openraft::raft::linearizable_read::Linearizer;
 
 use crate::group::{Group, LEASE_PAUSE};
-use crate::proposal::Types;
+use crate::proposal::OpenraftTypes;
 
-type ReadIndex = Result<Linearizer<Types>, RaftError<Types, LinearizableReadError<Types>>>;
+type ReadIndex = Result<
+    Linearizer<OpenraftTypes>,
+    RaftError<OpenraftTypes, LinearizableReadError<OpenraftTypes>>,
+>;
 
 impl Group {
     /// Whether no activation after `activation` had begun when this was called, as a quorum

@@ -35,10 +35,10 @@ const PERIOD_OPEN: Duration = Duration::from_secs(1);
 
 /// Restricts the candidates that a member may vote for.
 #[derive(Default)]
-pub(crate) struct Gate(Shared<Votes>);
+pub(crate) struct VoteGate(Shared<VoteRestriction>);
 
 #[derive(Clone, Copy, Default, PartialEq)]
-enum Votes {
+enum VoteRestriction {
     #[default]
     ForAll,
     ForNobody,
@@ -50,7 +50,7 @@ enum Votes {
 
 /// Another member's report to a restarting member.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Report {
+pub(crate) struct RejoinReport {
     /// Whether it leads.
     pub(crate) leads: bool,
     /// Whether the group can spare the restarting member, which then has to stop if it has lost any entry.
@@ -63,7 +63,7 @@ pub(crate) struct Report {
 
 /// Conclusion from all reports about a member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Finding {
+enum RejoinVerdict {
     /// It has lost entries.
     Lost,
     /// It has lost no entries.
@@ -74,29 +74,29 @@ enum Finding {
     Unknown,
 }
 
-impl Gate {
+impl VoteGate {
     /// Whether the member may vote for one whose log ends there.
     pub(crate) fn lets(&self, last: Option<LogId>) -> bool {
         match self.0.with(|it| *it) {
-            Votes::ForAll => true,
-            Votes::ForNobody | Votes::Stopped => false,
-            Votes::From(shortest) => last >= Some(shortest),
+            VoteRestriction::ForAll => true,
+            VoteRestriction::ForNobody | VoteRestriction::Stopped => false,
+            VoteRestriction::From(shortest) => last >= Some(shortest),
         }
     }
 
     /// Whether the member may stand for election.
     pub(crate) fn is_open(&self) -> bool {
-        self.0.with(|it| *it == Votes::ForAll)
+        self.0.with(|it| *it == VoteRestriction::ForAll)
     }
 
     /// Closes the gate permanently.
     pub(crate) fn stop(&self) {
-        self.0.with(|it| *it = Votes::Stopped);
+        self.0.with(|it| *it = VoteRestriction::Stopped);
     }
 
     /// Runs `change`, unless the member has stopped. It does not stop meanwhile.
-    fn unless_stopped<T>(&self, change: impl FnOnce(&mut Votes) -> T) -> Option<T> {
-        self.0.with(|it| (*it != Votes::Stopped).then(|| change(it)))
+    fn unless_stopped<T>(&self, change: impl FnOnce(&mut VoteRestriction) -> T) -> Option<T> {
+        self.0.with(|it| (*it != VoteRestriction::Stopped).then(|| change(it)))
     }
 }
 
@@ -104,10 +104,14 @@ impl Group {
     /// Withholds votes, unless this member has no vote and no entry yet, and starts asking the others.
     pub(crate) fn begin_check(&self) -> io::Result<()> {
         if probe::mutant!(LossForgiven) {
-            self.set_votes(Votes::ForAll);
+            self.set_votes(VoteRestriction::ForAll);
             return Ok(());
         }
-        self.set_votes(if self.storage().is_new()? { Votes::ForAll } else { Votes::ForNobody });
+        self.set_votes(if self.storage().is_new()? {
+            VoteRestriction::ForAll
+        } else {
+            VoteRestriction::ForNobody
+        });
         let group = self.clone();
         self.context().spawn(async move {
             if let Err(error) = group.check().await {
@@ -117,7 +121,7 @@ impl Group {
         Ok(())
     }
 
-    fn set_votes(&self, votes: Votes) {
+    fn set_votes(&self, votes: VoteRestriction) {
         self.gate().unless_stopped(|it| *it = votes);
         self.update_timers();
     }
@@ -143,27 +147,27 @@ impl Group {
                 longest = (heard, now + TIMEOUT);
             }
             let votes = match judge(me, last, goal, members.membership(), &reports) {
-                Finding::Lost => return self.condemn().await,
-                Finding::Sound => {
+                RejoinVerdict::Lost => return self.condemn().await,
+                RejoinVerdict::Sound => {
                     let has_waited = !self.gate().is_open();
-                    self.set_votes(Votes::ForAll);
+                    self.set_votes(VoteRestriction::ForAll);
                     if has_waited && is_leaderless(me, members.membership(), &reports) {
                         self.elect_after_restart(candidate).await;
                     }
                     return Ok(());
                 }
-                _ if self.gate().is_open() => Votes::ForAll,
+                _ if self.gate().is_open() => VoteRestriction::ForAll,
                 _ if now >= deadline => {
                     if let Some(upto) = longest.0.filter(|_| longest.0 > last) {
-                        Votes::From(upto)
+                        VoteRestriction::From(upto)
                     } else {
                         let group = self.id();
                         tracing::warn!(group, "too few members answer; voting all the same");
-                        Votes::ForAll
+                        VoteRestriction::ForAll
                     }
                 }
-                Finding::Behind(upto) => Votes::From(upto),
-                Finding::Unknown => Votes::ForNobody,
+                RejoinVerdict::Behind(upto) => VoteRestriction::From(upto),
+                RejoinVerdict::Unknown => VoteRestriction::ForNobody,
             };
             self.set_votes(votes);
             let period = if self.gate().is_open() { PERIOD_OPEN } else { PERIOD };
@@ -183,7 +187,7 @@ impl Group {
     }
 
     /// Asks all voters, and the leader as far as this member knows it, what they know of this member.
-    async fn ask_others(&self, members: &Members) -> io::Result<Vec<(u64, Report)>> {
+    async fn ask_others(&self, members: &Members) -> io::Result<Vec<(u64, RejoinReport)>> {
         let (me, last) = (self.member().id(), self.last_log_id()?);
         let mut others: Vec<u64> =
             members.voter_ids().chain(self.leader().map(Member::id)).collect();
@@ -197,7 +201,11 @@ impl Group {
     }
 
     /// This member's report about a restarting member, given that one's last log id.
-    pub(crate) async fn report(&self, member: u64, last: Option<LogId>) -> io::Result<Report> {
+    pub(crate) async fn report(
+        &self,
+        member: u64,
+        last: Option<LogId>,
+    ) -> io::Result<RejoinReport> {
         let end = self.last_log_id()?;
         if !self.believes_to_lead() {
             // Voters that waited for a log which no candidate can have would never elect a leader.
@@ -207,7 +215,7 @@ impl Group {
                 Some(false) if !probe::mutant!(LearnerReportsWholeLog) => committed,
                 _ => end,
             };
-            return Ok(Report { last, ..Report::default() });
+            return Ok(RejoinReport { last, ..RejoinReport::default() });
         }
         let had = self.acks().matched(member);
         let can_miss = {
@@ -222,7 +230,7 @@ impl Group {
             allowed.map_err(io::Error::other)?.map_err(io::Error::other)?;
             self.acks().forget(member);
         }
-        Ok(Report { leads: true, can_miss, had, last: end })
+        Ok(RejoinReport { leads: true, can_miss, had, last: end })
     }
 
     /// Stops this member because it has lost data; its node rejoins under a new member id.
@@ -241,14 +249,14 @@ impl Group {
 
 /// The end of the leader's log. A leader that was cut off may not know that it is deposed, and lacks what has committed since:
 /// one counts only if neither this member's vote nor any log is of a later leader.
-fn log_of_leader(candidate: LeaderId, reports: &[(u64, Report)]) -> Option<LogId> {
+fn log_of_leader(candidate: LeaderId, reports: &[(u64, RejoinReport)]) -> Option<LogId> {
     let logs = reports.iter().filter_map(|(_, it)| it.last);
     let latest = logs.map(|it| it.leader_id).fold(candidate, Ord::max);
     reports.iter().find_map(|(_, it)| it.last.filter(|last| it.leads && last.leader_id == latest))
 }
 
 /// Whether all other voters have answered, and none of them leads.
-fn is_leaderless(me: u64, members: &Members, reports: &[(u64, Report)]) -> bool {
+fn is_leaderless(me: u64, members: &Members, reports: &[(u64, RejoinReport)]) -> bool {
     let has_answered = |id| id == me || reports.iter().any(|(it, _)| *it == id);
     members.voter_ids().all(has_answered) && !reports.iter().any(|(_, it)| it.leads)
 }
@@ -259,14 +267,14 @@ fn judge(
     last: Option<LogId>,
     goal: Option<LogId>,
     members: &Members,
-    reports: &[(u64, Report)],
-) -> Finding {
+    reports: &[(u64, RejoinReport)],
+) -> RejoinVerdict {
     let behind = |upto: Option<LogId>| match upto.filter(|_| upto > last) {
-        Some(upto) => Finding::Behind(upto),
-        None => Finding::Sound,
+        Some(upto) => RejoinVerdict::Behind(upto),
+        None => RejoinVerdict::Sound,
     };
     if reports.iter().any(|(_, it)| it.can_miss && it.had > last) {
-        return Finding::Lost;
+        return RejoinVerdict::Lost;
     }
     if goal.is_some() {
         return behind(goal);
@@ -279,7 +287,7 @@ fn judge(
         missing == 0 || 2 * missing + 1 < set.len()
     });
     if sets.is_empty() || !is_enough {
-        return Finding::Unknown;
+        return RejoinVerdict::Unknown;
     }
     behind(reports.iter().map(|(_, it)| it.last).max().flatten())
 }
@@ -296,30 +304,30 @@ mod tests {
         RaftLogId::new(LeaderId { term: 1, node_id: 1 }, index)
     }
 
-    fn other(id: u64, last: u64) -> (u64, Report) {
-        (id, Report { last: Some(at(last)), ..Report::default() })
+    fn other(id: u64, last: u64) -> (u64, RejoinReport) {
+        (id, RejoinReport { last: Some(at(last)), ..RejoinReport::default() })
     }
 
-    fn leader(had: u64, last: u64, can_miss: bool) -> (u64, Report) {
-        (2, Report { leads: true, can_miss, had: Some(at(had)), last: Some(at(last)) })
+    fn leader(had: u64, last: u64, can_miss: bool) -> (u64, RejoinReport) {
+        (2, RejoinReport { leads: true, can_miss, had: Some(at(had)), last: Some(at(last)) })
     }
 
     #[test]
     fn a_member_is_judged_by_what_others_know_of_it() {
-        let behind = |index| Finding::Behind(at(index));
+        let behind = |index| RejoinVerdict::Behind(at(index));
         // How many voters there are, what others say, and what follows for member 1, whose log ends at 5.
         let cases = [
-            (1, vec![], Finding::Sound),
-            (2, vec![], Finding::Unknown),
-            (2, vec![other(2, 5)], Finding::Sound),
-            (3, vec![other(2, 5)], Finding::Unknown),
-            (3, vec![other(2, 5), other(3, 4)], Finding::Sound),
+            (1, vec![], RejoinVerdict::Sound),
+            (2, vec![], RejoinVerdict::Unknown),
+            (2, vec![other(2, 5)], RejoinVerdict::Sound),
+            (3, vec![other(2, 5)], RejoinVerdict::Unknown),
+            (3, vec![other(2, 5), other(3, 4)], RejoinVerdict::Sound),
             (3, vec![other(2, 5), other(3, 7)], behind(7)),
-            (5, vec![other(2, 5), other(3, 4)], Finding::Unknown),
-            (5, vec![other(2, 5), other(3, 4), other(5, 5)], Finding::Sound),
-            (3, vec![leader(5, 5, true)], Finding::Sound),
+            (5, vec![other(2, 5), other(3, 4)], RejoinVerdict::Unknown),
+            (5, vec![other(2, 5), other(3, 4), other(5, 5)], RejoinVerdict::Sound),
+            (3, vec![leader(5, 5, true)], RejoinVerdict::Sound),
             (3, vec![leader(5, 6, true)], behind(6)),
-            (3, vec![leader(6, 6, true)], Finding::Lost),
+            (3, vec![leader(6, 6, true)], RejoinVerdict::Lost),
             (3, vec![leader(6, 7, false)], behind(7)),
         ];
         for (voters, reports, expected) in cases {
@@ -334,7 +342,8 @@ mod tests {
     #[test]
     fn a_deposed_leader_does_not_count() {
         let (first, second) = (at(0).leader_id, LeaderId { term: 2, node_id: 3 });
-        let later = (3, Report { last: Some(RaftLogId::new(second, 9)), ..Report::default() });
+        let later =
+            (3, RejoinReport { last: Some(RaftLogId::new(second, 9)), ..RejoinReport::default() });
         assert_eq!(log_of_leader(first, &[leader(5, 6, true)]), Some(at(6)));
         assert_eq!(log_of_leader(second, &[leader(5, 6, true)]), None);
         assert_eq!(log_of_leader(first, &[leader(5, 6, true), later]), None);
@@ -342,14 +351,14 @@ mod tests {
 
     #[test]
     fn votes_go_to_logs_that_are_long_enough() {
-        let gate = Gate::default();
+        let gate = VoteGate::default();
         assert!(gate.is_open() && gate.lets(None));
-        gate.0.with(|it| *it = Votes::ForNobody);
+        gate.0.with(|it| *it = VoteRestriction::ForNobody);
         assert!(!gate.is_open() && !gate.lets(Some(at(9))));
-        gate.0.with(|it| *it = Votes::From(at(7)));
+        gate.0.with(|it| *it = VoteRestriction::From(at(7)));
         assert!(!gate.is_open() && !gate.lets(Some(at(6))) && gate.lets(Some(at(7))));
         gate.stop();
-        assert_eq!(gate.unless_stopped(|it| *it = Votes::ForAll), None);
+        assert_eq!(gate.unless_stopped(|it| *it = VoteRestriction::ForAll), None);
         assert!(!gate.is_open() && !gate.lets(Some(at(7))));
     }
 }

@@ -6,7 +6,7 @@ use cluster::slots::ShardId;
 use cluster::storage;
 use engine::{Engine, EngineError, Row};
 use entity::Data;
-use entity::transaction::{Order, Range, Read, State};
+use entity::transaction::{Order, Range, Read, RowSource};
 
 /// Rows of the first scan for a page. Each further one takes twice as many, because a row may be large.
 const FIRST_ROWS: usize = 8;
@@ -88,7 +88,7 @@ impl<'a> ShardRows<'a> {
 }
 
 /// A read error counts as a miss.
-impl State for ShardRows<'_> {
+impl RowSource for ShardRows<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         self.row(key).ok().filter(|_| !probe::buggify!(RowNotHere)).map_or(Read::Miss, Read::Ready)
     }

@@ -7,11 +7,11 @@ use std::time::Duration;
 use openraft_rt::{AsyncRuntime, Instant};
 use openraft_rt_tokio::TokioRuntime;
 use rand::rngs::SmallRng;
-use tasks::{Drift, Moment, NodeContext};
+use tasks::{ClockDrift, Moment, NodeContext};
 
 /// Runs openraft's tasks as tasks of [`NodeContext::current`].
 #[derive(Debug)]
-pub struct Scheduler(TokioRuntime);
+pub struct RaftAsyncRuntime(TokioRuntime);
 
 /// A moment by the clock of [`NodeContext::current`], as openraft calculates with it.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -74,7 +74,7 @@ impl Sub for RaftInstant {
     }
 }
 
-impl AsyncRuntime for Scheduler {
+impl AsyncRuntime for RaftAsyncRuntime {
     type JoinError = <TokioRuntime as AsyncRuntime>::JoinError;
     type JoinHandle<T: Send + 'static> = <TokioRuntime as AsyncRuntime>::JoinHandle<T>;
     type Sleep = <TokioRuntime as AsyncRuntime>::Sleep;
@@ -133,6 +133,6 @@ impl AsyncRuntime for Scheduler {
     where
         F: Future<Output = T>,
     {
-        self.0.block_on(async { NodeContext::new(0, Drift::default()).scope(future).await })
+        self.0.block_on(async { NodeContext::new(0, ClockDrift::default()).scope(future).await })
     }
 }

@@ -14,12 +14,12 @@ use cluster::record::{Fence, Record};
 use cluster::sharing::{self, Prefix};
 use cluster::slots::ShardId;
 use entity::Time;
-use entity::transaction::{Range, Read, State, Want};
+use entity::transaction::{Range, Read, RowRequest, RowSource};
 use futures::future::OptionFuture;
 use tasks::{Moment, Shared};
 use tokio::sync::{Notify, mpsc};
 
-use crate::gather::{Gate, Waiter};
+use crate::gather::{BatchGate, BatchGateWaiter};
 use crate::group::Group;
 use crate::ledger::{CompletionQueue, RaftLedger};
 
@@ -37,27 +37,27 @@ const COLLECT_MAX: Duration = Duration::from_millis(1);
 #[derive(Clone)]
 pub struct SharedLog {
     group: Group,
-    gate: Arc<Shared<Gate>>,
+    gate: Arc<Shared<BatchGate>>,
     /// Bounded by what the executors have in flight.
-    orders: mpsc::UnboundedSender<(Seat, Order)>,
+    orders: mpsc::UnboundedSender<(SharedLogShard, SharedLogRequest)>,
 }
 
 /// One shard on a [`SharedLog`].
 pub struct SharedLedger {
     log: SharedLog,
-    seat: Seat,
-    waiter: Waiter,
+    seat: SharedLogShard,
+    waiter: BatchGateWaiter,
     /// Its activation; before the claim, a lower bound that the activation has to exceed.
     activation: u64,
 }
 
 #[derive(Clone)]
-struct Seat {
+struct SharedLogShard {
     shard: ShardId,
     completed: Arc<CompletionQueue>,
 }
 
-enum Order {
+enum SharedLogRequest {
     Claim { above: u64 },
     Commit(Record),
     Barrier(Barrier),
@@ -75,20 +75,20 @@ impl SharedLog {
         let (group, (orders, queue)) = (ledger.group().clone(), mpsc::unbounded_channel());
         let gate = Arc::default();
         (Self { group, gate: Arc::clone(&gate), orders }, async move {
-            Writer::run(ledger, gate, queue).await;
+            SharedLogWriter::run(ledger, gate, queue).await;
         })
     }
 
     /// A ledger of a shard. Its activation will be greater than `above`.
     pub fn ledger(&self, shard: ShardId, above: u64) -> SharedLedger {
-        let seat = Seat { shard, completed: Arc::default() };
-        let waiter = Waiter::new(shard, seat.completed.news());
+        let seat = SharedLogShard { shard, completed: Arc::default() };
+        let waiter = BatchGateWaiter::new(shard, seat.completed.news());
         SharedLedger { log: self.clone(), seat, waiter, activation: above }
     }
 }
 
 /// The state of the next entry.
-enum Phase {
+enum NextEntryPhase {
     /// Shards keep their small records open.
     Gathering { until: Moment, is_busy: bool },
     /// The entry is due, and the records of these shards are on their way.
@@ -97,28 +97,28 @@ enum Phase {
     Ready,
 }
 
-struct Writer {
+struct SharedLogWriter {
     ledger: RaftLedger,
-    gate: Arc<Shared<Gate>>,
-    phase: Phase,
+    gate: Arc<Shared<BatchGate>>,
+    phase: NextEntryPhase,
     /// Fence and time of the last record of the group, and when it was proposed.
     last: (Fence, Time, Moment),
     /// Fence and time of the last claim or record that was taken of each shard.
     heads: BTreeMap<ShardId, (Fence, Time)>,
-    waiting: VecDeque<(Seat, Record)>,
+    waiting: VecDeque<(SharedLogShard, Record)>,
     waiting_bytes: usize,
     /// What each record in flight completes, by its sequence.
-    in_flight: BTreeMap<u64, Vec<(Seat, Completion)>>,
+    in_flight: BTreeMap<u64, Vec<(SharedLogShard, Completion)>>,
     /// The barriers of shards, by the ticket of the group's barrier that proves them. That of `ticket` has not begun.
-    barriers: BTreeMap<u64, Vec<(Seat, Barrier)>>,
+    barriers: BTreeMap<u64, Vec<(SharedLogShard, Barrier)>>,
     ticket: u64,
 }
 
-impl Writer {
+impl SharedLogWriter {
     async fn run(
         mut ledger: RaftLedger,
-        gate: Arc<Shared<Gate>>,
-        mut orders: mpsc::UnboundedReceiver<(Seat, Order)>,
+        gate: Arc<Shared<BatchGate>>,
+        mut orders: mpsc::UnboundedReceiver<(SharedLogShard, SharedLogRequest)>,
     ) -> Option<()> {
         let (news, context) = (ledger.news(), ledger.group().context().clone());
         ledger.claim();
@@ -129,7 +129,7 @@ impl Writer {
         let mut writer = Self {
             ledger,
             gate,
-            phase: Phase::Ready,
+            phase: NextEntryPhase::Ready,
             last,
             heads,
             waiting,
@@ -140,8 +140,9 @@ impl Writer {
         };
         loop {
             let until = match writer.phase {
-                Phase::Gathering { until, .. } | Phase::Collecting { until, .. } => Some(until),
-                Phase::Ready => None,
+                NextEntryPhase::Gathering { until, .. }
+                | NextEntryPhase::Collecting { until, .. } => Some(until),
+                NextEntryPhase::Ready => None,
             };
             tokio::select! {
                 biased;
@@ -170,30 +171,30 @@ impl Writer {
     }
 
     /// None if the rows cannot be read.
-    fn take(&mut self, (seat, order): (Seat, Order)) -> Option<()> {
+    fn take(&mut self, (seat, order): (SharedLogShard, SharedLogRequest)) -> Option<()> {
         let stored =
             || self.ledger.group().rows(seat.shard).head().ok().map(|it| (it.fence, it.time));
         let (fence, time) = self.heads.get(&seat.shard).copied().or_else(stored)?;
         let record = match order {
-            Order::Claim { above } => {
+            SharedLogRequest::Claim { above } => {
                 let fence = Fence { activation: fence.activation.max(above) + 1, sequence: 0 };
                 Record { fence, time, writes: Vec::new() }
             }
-            Order::Commit(record)
+            SharedLogRequest::Commit(record)
                 if record.follows(fence, time) || probe::mutant!(ShardFenceUnchecked) =>
             {
                 record
             }
-            Order::Commit(Record { fence, .. }) => {
+            SharedLogRequest::Commit(Record { fence, .. }) => {
                 seat.completed.push(Completion::Lost { fence });
                 return Some(());
             }
-            Order::Barrier(barrier) => {
+            SharedLogRequest::Barrier(barrier) => {
                 self.barriers.entry(self.ticket).or_default().push((seat, barrier));
                 return Some(());
             }
         };
-        if let Phase::Collecting { shards, .. } = &mut self.phase {
+        if let NextEntryPhase::Collecting { shards, .. } = &mut self.phase {
             shards.remove(&seat.shard);
         }
         self.heads.insert(seat.shard, (record.fence, record.time));
@@ -205,15 +206,18 @@ impl Writer {
     /// Ends the phases that are over. Returns whether an entry is to be proposed.
     fn advance(&mut self, now: Moment) -> bool {
         let is_large = self.waiting_bytes >= probe::knob!(EagerBytes, BATCH_BYTES_EAGER);
-        if matches!(self.phase, Phase::Gathering { until, .. } if is_large || until <= now) {
-            self.phase =
-                Phase::Collecting { until: now + COLLECT_MAX, shards: self.gate.with(Gate::open) };
-        }
-        if matches!(&self.phase, Phase::Collecting { until, shards } if shards.is_empty() || *until <= now)
+        if matches!(self.phase, NextEntryPhase::Gathering { until, .. } if is_large || until <= now)
         {
-            self.phase = Phase::Ready;
+            self.phase = NextEntryPhase::Collecting {
+                until: now + COLLECT_MAX,
+                shards: self.gate.with(BatchGate::open),
+            };
         }
-        matches!(self.phase, Phase::Ready)
+        if matches!(&self.phase, NextEntryPhase::Collecting { until, shards } if shards.is_empty() || *until <= now)
+        {
+            self.phase = NextEntryPhase::Ready;
+        }
+        matches!(self.phase, NextEntryPhase::Ready)
             && !self.waiting.is_empty()
             && (self.in_flight.len() as u64) < RECORDS_IN_FLIGHT_MAX
     }
@@ -240,8 +244,8 @@ impl Writer {
         probe::sometimes!(EntryShared, completions.len() > 1);
         self.waiting_bytes -= bytes;
         self.last = (fence, joined.time, now);
-        let is_busy = self.gate.with(Gate::close) >= COMMANDS_BUSY;
-        self.phase = Phase::Gathering { until: now + GATHER_MAX, is_busy };
+        let is_busy = self.gate.with(BatchGate::close) >= COMMANDS_BUSY;
+        self.phase = NextEntryPhase::Gathering { until: now + GATHER_MAX, is_busy };
         self.in_flight.insert(fence.sequence, completions);
         self.ledger.commit(joined);
     }
@@ -251,7 +255,7 @@ impl Writer {
         if let Completion::Committed { fence } = completion {
             let committed = self.in_flight.extract_if(..=fence.sequence, |_, _| true);
             committed.flat_map(|it| it.1).for_each(|(seat, it)| seat.completed.push(it));
-            if let Phase::Gathering { until, is_busy } = &mut self.phase
+            if let NextEntryPhase::Gathering { until, is_busy } = &mut self.phase
                 && self.in_flight.is_empty()
             {
                 *until = if *is_busy { (now + (now - self.last.2)).min(*until) } else { now };
@@ -267,10 +271,10 @@ impl Writer {
     }
 }
 
-impl Drop for Writer {
+impl Drop for SharedLogWriter {
     /// The shards that wait learn of the end when they hand their records over.
     fn drop(&mut self) {
-        self.gate.with(Gate::open);
+        self.gate.with(BatchGate::open);
     }
 }
 
@@ -280,7 +284,7 @@ impl SharedLedger {
         self.seat.completed.news()
     }
 
-    fn order(&self, order: Order, refusal: Completion) {
+    fn order(&self, order: SharedLogRequest, refusal: Completion) {
         if self.log.orders.send((self.seat.clone(), order)).is_err() {
             self.seat.completed.push(refusal);
         }
@@ -289,7 +293,7 @@ impl SharedLedger {
 
 impl Ledger for SharedLedger {
     fn claim(&mut self) {
-        self.order(Order::Claim { above: self.activation }, Completion::NotClaimed);
+        self.order(SharedLogRequest::Claim { above: self.activation }, Completion::NotClaimed);
     }
 
     fn is_gathering(&mut self, commands: usize) -> bool {
@@ -299,12 +303,15 @@ impl Ledger for SharedLedger {
     fn commit(&mut self, record: Record) {
         self.log.gate.with(|gate| self.waiter.leave(gate));
         let fence = record.fence;
-        self.order(Order::Commit(record), Completion::Lost { fence });
+        self.order(SharedLogRequest::Commit(record), Completion::Lost { fence });
     }
 
     fn barrier(&mut self, ticket: u64) {
         let barrier = Barrier { ticket, activation: self.activation };
-        self.order(Order::Barrier(barrier), Completion::Barrier { ticket, holds: false });
+        self.order(
+            SharedLogRequest::Barrier(barrier),
+            Completion::Barrier { ticket, holds: false },
+        );
     }
 
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
@@ -315,7 +322,7 @@ impl Ledger for SharedLedger {
         self.log.group.rows(self.seat.shard).scan(range)
     }
 
-    fn fetch(&mut self, ticket: u64, want: Want) {
+    fn fetch(&mut self, ticket: u64, want: RowRequest) {
         self.seat.completed.fetch(&self.log.group, self.seat.shard, ticket, want);
     }
 

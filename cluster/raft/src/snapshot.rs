@@ -14,10 +14,10 @@ use openraft::errors::StreamingError;
 use openraft::raft::SnapshotResponse;
 use tokio::sync::Mutex;
 
-use crate::machine::Head;
+use crate::machine::AppliedState;
 use crate::network::{MemberClient, strange};
-use crate::proposal::{Snapshot, Types, Vote};
-use crate::wire::{Answer, Question};
+use crate::proposal::{OpenraftTypes, Snapshot, Vote};
+use crate::wire::{RaftRequest, RaftResponse};
 use tasks::Offload;
 
 /// Rows of one part, in bytes.
@@ -36,7 +36,7 @@ const WINDOW_PARTS_MAX: usize = 16;
 const QUEUEING_MAX: Duration = Duration::from_millis(50);
 
 /// The rows of a snapshot.
-pub enum Rows {
+pub enum SnapshotRows {
     /// In our engine, at one moment.
     Here(Box<dyn engine::Snapshot>),
     /// In a generation of our engine that readers do not see yet.
@@ -54,16 +54,16 @@ pub(crate) async fn send(
     vote: Vote,
     snapshot: Snapshot,
     limit: Duration,
-) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-    let Rows::Here(mut rows) = snapshot.snapshot else {
+) -> Result<SnapshotResponse<OpenraftTypes>, StreamingError<OpenraftTypes>> {
+    let SnapshotRows::Here(mut rows) = snapshot.snapshot else {
         unreachable!("what is sent was taken from our engine")
     };
     let transfer = client.context().seed();
-    let begin = Question::Begin { transfer, vote, detail: rows.mark().detail.clone() };
+    let begin = RaftRequest::Begin { transfer, vote, detail: rows.mark().detail.clone() };
     // A member that is down, or has just begun, is asked again soon: openraft waits between two attempts.
     vote_of(&client.ask(&begin, limit.min(BEGIN_TIMEOUT)).await?)?;
     let parts = send_parts(client, transfer, &mut *rows, limit).await?;
-    Ok(SnapshotResponse::new(ask(client, &Question::End { transfer, parts }, limit).await?))
+    Ok(SnapshotResponse::new(ask(client, &RaftRequest::End { transfer, parts }, limit).await?))
 }
 
 /// Sends all rows, with a window of parts in flight. After a failure it goes back to the first part that is not
@@ -73,15 +73,15 @@ async fn send_parts(
     transfer: u64,
     rows: &mut dyn engine::Snapshot,
     limit: Duration,
-) -> Result<u64, StreamingError<Types>> {
-    let mut window = Window::new(client.release());
+) -> Result<u64, StreamingError<OpenraftTypes>> {
+    let mut window = SnapshotWindow::new(client.release());
     let (mut unacknowledged, mut in_flight) = (VecDeque::new(), FuturesOrdered::new());
     let (mut parts, mut attempt, mut has_more) = (0, 1, true);
     loop {
         while has_more && unacknowledged.len() < window.parts {
             let chunk = rows.next_chunk(probe::knob!(PartBytes, PART_BYTES));
             if let Some(rows) = chunk.map_err(|error| storage(&error))? {
-                unacknowledged.push_back(Arc::new(Question::Rows {
+                unacknowledged.push_back(Arc::new(RaftRequest::Rows {
                     transfer,
                     number: parts,
                     rows,
@@ -113,9 +113,9 @@ async fn send_parts(
 /// Returns how long the answer took.
 async fn send_part(
     client: &MemberClient,
-    part: Arc<Question>,
+    part: Arc<RaftRequest>,
     limit: Duration,
-) -> Result<Duration, StreamingError<Types>> {
+) -> Result<Duration, StreamingError<OpenraftTypes>> {
     let began = client.context().now();
     if probe::buggify!(PartTwice) {
         client.ask(&part, limit).await?;
@@ -125,13 +125,13 @@ async fn send_part(
 }
 
 /// How many parts may be in flight: enough to fill the link, and too few to build a long queue before it.
-struct Window {
+struct SnapshotWindow {
     parts: usize,
     parts_max: usize,
     fastest: Duration,
 }
 
-impl Window {
+impl SnapshotWindow {
     fn new(release: Release) -> Self {
         // Members of the previous release take no part while they store the one before.
         let parts_max = if release.is_finalized() { WINDOW_PARTS_MAX } else { 1 };
@@ -146,7 +146,7 @@ impl Window {
     }
 }
 
-fn storage(error: &engine::EngineError) -> StreamingError<Types> {
+fn storage(error: &engine::EngineError) -> StreamingError<OpenraftTypes> {
     // What cannot be read here cannot be sent: openraft tries again later, and our supervisor sees it.
     let text = format!("reading the snapshot: {error}");
     StreamingError::Unreachable(openraft::errors::Unreachable::from_string(text))
@@ -154,9 +154,9 @@ fn storage(error: &engine::EngineError) -> StreamingError<Types> {
 
 async fn ask(
     client: &MemberClient,
-    question: &Question,
+    question: &RaftRequest,
     limit: Duration,
-) -> Result<Vote, StreamingError<Types>> {
+) -> Result<Vote, StreamingError<OpenraftTypes>> {
     let mut attempt = 1;
     loop {
         match client.ask(question, limit).await {
@@ -167,21 +167,21 @@ async fn ask(
     }
 }
 
-fn vote_of(answer: &Answer) -> Result<Vote, StreamingError<Types>> {
-    let Answer::Snapshot(vote) = answer else { return Err(strange().into()) };
+fn vote_of(answer: &RaftResponse) -> Result<Vote, StreamingError<OpenraftTypes>> {
+    let RaftResponse::Snapshot(vote) = answer else { return Err(strange().into()) };
     Ok(*vote)
 }
 
 /// The snapshot that a member is receiving: at most one, the newest.
-pub(crate) struct Receiver {
+pub(crate) struct SnapshotReceiver {
     group: GroupId,
     engine: Arc<dyn Engine>,
     offload: Offload,
     /// The lock is fair, so parts are stored in the order in which they arrive.
-    current: Mutex<Option<Transfer>>,
+    current: Mutex<Option<SnapshotTransfer>>,
 }
 
-struct Transfer {
+struct SnapshotTransfer {
     id: u64,
     vote: Vote,
     detail: Bytes,
@@ -189,7 +189,7 @@ struct Transfer {
     install: Box<dyn engine::Install>,
 }
 
-impl Receiver {
+impl SnapshotReceiver {
     pub(crate) fn new(group: GroupId, engine: Arc<dyn Engine>, offload: Offload) -> Self {
         Self { group, engine, offload, current: Mutex::default() }
     }
@@ -206,7 +206,7 @@ impl Receiver {
                     install.put(rows).map_err(io::Error::other)?;
                 }
             }
-            let transfer = Transfer { id, vote, detail, parts: 0, install };
+            let transfer = SnapshotTransfer { id, vote, detail, parts: 0, install };
             let before = current.replace(transfer);
             probe::sometimes!(SnapshotInterrupted, before.is_some());
         }
@@ -251,12 +251,12 @@ impl Receiver {
             return Err(io::Error::other("the snapshot was cut short"));
         }
         let (install, detail) = (transfer.install, transfer.detail);
-        let meta = Head::decode(detail.clone())?.meta();
-        Ok((transfer.vote, Snapshot { meta, snapshot: Rows::Received { install, detail } }))
+        let meta = AppliedState::decode(detail.clone())?.meta();
+        Ok((transfer.vote, Snapshot { meta, snapshot: SnapshotRows::Received { install, detail } }))
     }
 }
 
-fn take(current: &mut Option<Transfer>, id: u64) -> io::Result<Transfer> {
+fn take(current: &mut Option<SnapshotTransfer>, id: u64) -> io::Result<SnapshotTransfer> {
     current.take_if(|it| it.id == id).ok_or_else(|| io::Error::other("unknown snapshot transfer"))
 }
 
@@ -266,7 +266,7 @@ mod tests {
 
     #[test]
     fn the_window_grows_until_parts_queue() {
-        let mut window = Window::new(Release::NEWEST);
+        let mut window = SnapshotWindow::new(Release::NEWEST);
         let mut after = |count, millis| {
             (0..count).for_each(|_| window.adapt(Duration::from_millis(millis)));
             window.parts

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use engine::GroupId;
 use openraft::{RaftMetrics, ServerState};
 
-use crate::proposal::{LogId, Member, Types, Vote};
+use crate::proposal::{LogId, Member, OpenraftTypes, Vote};
 
 /// Status of a group member.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -46,7 +46,7 @@ pub struct Status {
 pub type Ballot = (u64, u64, bool);
 
 impl Status {
-    pub(crate) fn of(group: GroupId, member: Member, metrics: &RaftMetrics<Types>) -> Self {
+    pub(crate) fn of(group: GroupId, member: Member, metrics: &RaftMetrics<OpenraftTypes>) -> Self {
         let index = |id: Option<LogId>| id.map_or(0, |it| it.index());
         let members = metrics.membership_config.membership();
         let configs = members.get_joint_config();

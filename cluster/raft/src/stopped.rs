@@ -6,7 +6,7 @@
 use std::io;
 
 use cluster::record::{Record, Write};
-use cluster::sharing::{self, Residence, Stage, is_shared};
+use cluster::sharing::{self, Residence, ResidenceStage, is_shared};
 use cluster::slots::ShardId;
 use cluster::storage;
 use engine::{Engine, EngineError, GroupId, State};
@@ -15,7 +15,7 @@ use openraft::EntryPayload;
 use wal::GroupLog;
 
 use crate::codec::entry;
-use crate::machine::Head;
+use crate::machine::AppliedState;
 use crate::proposal::{Entry, LogId, Proposal};
 use crate::rows::ShardRows;
 
@@ -34,7 +34,7 @@ pub struct StoppedReplica<'a> {
     engine: Option<&'a dyn Engine>,
     log: Option<&'a GroupLog>,
     /// The state of the rows.
-    head: Head,
+    head: AppliedState,
 }
 
 /// How up to date a replica is. As in an election, the greater one has all committed entries of the other.
@@ -50,8 +50,8 @@ impl<'a> StoppedReplica<'a> {
         log: Option<&'a GroupLog>,
     ) -> Option<Self> {
         let head = match engine.map(|it| it.state(group)) {
-            Some(Some(State::Sound(mark))) => Head::decode(mark.detail).ok()?,
-            None if log?.first_index() == Some(0) => Head::default(),
+            Some(Some(State::Sound(mark))) => AppliedState::decode(mark.detail).ok()?,
+            None if log?.first_index() == Some(0) => AppliedState::default(),
             Some(_) | None => return None,
         };
         let mut replica = Self { group, shard, epoch: Some(0), time: head.time, engine, log, head };
@@ -67,7 +67,11 @@ impl<'a> StoppedReplica<'a> {
             (residence, has_records) = (Residence::in_record(&record).or(residence), true);
         }
         replica.epoch = match residence {
-            Some(Residence { stage: Stage::Serving | Stage::Sealed, epoch, .. }) => Some(epoch),
+            Some(Residence {
+                stage: ResidenceStage::Serving | ResidenceStage::Sealed,
+                epoch,
+                ..
+            }) => Some(epoch),
             Some(_) => return None,
             None => has_records.then_some(0),
         };

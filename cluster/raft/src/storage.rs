@@ -13,7 +13,7 @@ use wal::{Appender, GroupId, GroupLog, Write};
 use crate::codec::{
     Malformed, entry, entry_bytes, entry_log_id, finish, get_log_id, get_vote, put_log_id, put_vote,
 };
-use crate::proposal::{Entry, LogId, Types, Vote};
+use crate::proposal::{Entry, LogId, OpenraftTypes, Vote};
 use tasks::Shared;
 
 /// Bytes of entries that one read yields, more or less; one entry at least.
@@ -21,7 +21,7 @@ const READ_BYTES: usize = 1 << 20;
 
 /// The log of one group on one node. Clones share state.
 #[derive(Clone)]
-pub struct Storage {
+pub struct GroupLogStorage {
     group: GroupId,
     log: GroupLog,
     appender: Appender,
@@ -29,7 +29,7 @@ pub struct Storage {
     committed: Arc<Shared<Option<LogId>>>,
 }
 
-impl Storage {
+impl GroupLogStorage {
     /// The part of `group` in the log.
     pub fn new(group: GroupId, log: GroupLog, appender: Appender) -> Self {
         Self { group, log, appender, committed: Arc::default() }
@@ -118,7 +118,7 @@ fn log_id_bytes(id: &LogId) -> Bytes {
     bytes.into()
 }
 
-impl RaftLogReader<Types> for Storage {
+impl RaftLogReader<OpenraftTypes> for GroupLogStorage {
     async fn try_get_log_entries<R>(&mut self, range: R) -> io::Result<Vec<Entry>>
     where
         R: RangeBounds<u64> + Clone + Debug + Send,
@@ -157,10 +157,10 @@ impl RaftLogReader<Types> for Storage {
     }
 }
 
-impl RaftLogStorage<Types> for Storage {
+impl RaftLogStorage<OpenraftTypes> for GroupLogStorage {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<OpenraftTypes>> {
         let (last_purged_log_id, last_log_id) = (self.purged()?, self.last_log_id()?);
         Ok(LogState { last_purged_log_id, last_log_id })
     }
@@ -190,7 +190,7 @@ impl RaftLogStorage<Types> for Storage {
 
     /// Returns at once, with the entries readable; calls `flushed` when they are durable, never
     /// before.
-    async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> io::Result<()>
+    async fn append<I>(&mut self, entries: I, flushed: IOFlushed<OpenraftTypes>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + Send,
         I::IntoIter: Send,

@@ -16,12 +16,12 @@ use crate::peers::Peers;
 
 /// Watches the requests of one client. Clones share state.
 #[derive(Clone, Default)]
-pub(crate) struct Watchdog {
+pub(crate) struct RequestWatchdog {
     /// Only the oldest request is watched: the others queue behind it.
     turn: Arc<Mutex<()>>,
 }
 
-impl Watchdog {
+impl RequestWatchdog {
     /// Waits until a request that was just sent is overdue: it has arrived or is lost, and is not answered within half of
     /// `limit`; or the node answers nothing for `limit`.
     pub(crate) async fn overdue(&self, peers: &Peers, to: NodeId, lane: Lane, limit: Duration) {

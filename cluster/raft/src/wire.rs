@@ -7,18 +7,18 @@ use crate::codec::{
     Malformed, byte, entry, entry_bytes_most, finish, get_bytes, get_flag, get_log_id, get_option,
     get_vote, number, put_bytes, put_entry, put_log_id, put_option, put_sized, put_vote,
 };
-use crate::proposal::{Entry, LogId, Types, Vote};
-use crate::returning::Report;
+use crate::proposal::{Entry, LogId, OpenraftTypes, Vote};
+use crate::returning::RejoinReport;
 
 type Result<T> = std::result::Result<T, Malformed>;
 
 /// A request to another member of a group.
-pub(crate) enum Question {
-    Append(AppendEntriesRequest<Types>),
+pub(crate) enum RaftRequest {
+    Append(AppendEntriesRequest<OpenraftTypes>),
     /// Of `leadership_transfer_from` only a flag is sent: whether the request overrides the lease of a leader.
-    Vote(VoteRequest<Types>),
-    PreVote(VoteRequest<Types>),
-    Transfer(TransferLeaderRequest<Types>),
+    Vote(VoteRequest<OpenraftTypes>),
+    PreVote(VoteRequest<OpenraftTypes>),
+    Transfer(TransferLeaderRequest<OpenraftTypes>),
     /// A snapshot begins. `transfer` names it in what follows.
     Begin {
         transfer: u64,
@@ -43,22 +43,22 @@ pub(crate) enum Question {
     },
 }
 
-/// The response to a [`Question`].
-pub(crate) enum Answer {
-    Append(AppendAnswer),
-    Vote(VoteResponse<Types>),
+/// The response to a [`RaftRequest`].
+pub(crate) enum RaftResponse {
+    Append(AppendOutcome),
+    Vote(VoteResponse<OpenraftTypes>),
     /// The other's vote, after a part of a snapshot or all of it.
     Snapshot(Vote),
     Done,
     /// The request failed, with the reason.
     Failed(String),
     /// The report about a restarting member.
-    Return(Report),
+    Return(RejoinReport),
 }
 
 /// The answer to an append.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum AppendAnswer {
+pub(crate) enum AppendOutcome {
     /// The member's log matches up to the end of the append, and is durable up to there.
     Success,
     /// It lacks the entry before the append.
@@ -75,7 +75,7 @@ const ENTRIES_MAX: u64 = 1 << 16;
 /// Most rows of one part of a snapshot that the decoder accepts.
 const ROWS_MAX: u64 = 1 << 20;
 
-impl Question {
+impl RaftRequest {
     /// Appends the encoded request.
     pub(crate) fn put(&self, to: &mut Vec<u8>) {
         match self {
@@ -147,7 +147,7 @@ impl Question {
     }
 }
 
-impl Answer {
+impl RaftResponse {
     /// Whether the response is from an earlier release that does not know the request.
     pub(crate) fn is_of_earlier_release(&self) -> bool {
         matches!(self, Self::Failed(why) if *why == LATER_QUESTION.to_string())
@@ -156,9 +156,9 @@ impl Answer {
     pub(crate) fn encode(&self) -> Bytes {
         let mut to = Vec::new();
         match self {
-            Self::Append(AppendAnswer::Success) => to.put_u8(1),
-            Self::Append(AppendAnswer::Conflict) => to.put_u8(3),
-            Self::Append(AppendAnswer::HigherVote(vote)) => {
+            Self::Append(AppendOutcome::Success) => to.put_u8(1),
+            Self::Append(AppendOutcome::Conflict) => to.put_u8(3),
+            Self::Append(AppendOutcome::HigherVote(vote)) => {
                 to.put_u8(4);
                 put_vote(&mut to, vote);
             }
@@ -189,9 +189,9 @@ impl Answer {
     pub(crate) fn decode(mut from: Bytes) -> Result<Self> {
         let from = &mut from;
         let answer = match byte(from)? {
-            1 => Self::Append(AppendAnswer::Success),
-            3 => Self::Append(AppendAnswer::Conflict),
-            4 => Self::Append(AppendAnswer::HigherVote(get_vote(from)?)),
+            1 => Self::Append(AppendOutcome::Success),
+            3 => Self::Append(AppendOutcome::Conflict),
+            4 => Self::Append(AppendOutcome::HigherVote(get_vote(from)?)),
             5 => {
                 let (vote, granted) = (get_vote(from)?, get_flag(from)?);
                 Self::Vote(VoteResponse {
@@ -206,7 +206,7 @@ impl Answer {
             9 => {
                 let (leads, can_miss) = (get_flag(from)?, get_flag(from)?);
                 let (had, last) = (get_place(from)?, get_place(from)?);
-                Self::Return(Report { leads, can_miss, had, last })
+                Self::Return(RejoinReport { leads, can_miss, had, last })
             }
             _ => return Err(Malformed("answer: of a later release?")),
         };
@@ -223,7 +223,7 @@ fn get_place(from: &mut Bytes) -> Result<Option<LogId>> {
     get_option(from, get_log_id)
 }
 
-fn put_append(to: &mut Vec<u8>, append: &AppendEntriesRequest<Types>) {
+fn put_append(to: &mut Vec<u8>, append: &AppendEntriesRequest<OpenraftTypes>) {
     to.reserve(128 + append.entries.iter().map(|it| 12 + entry_bytes_most(it)).sum::<usize>());
     to.put_u8(1);
     put_vote(to, &append.vote);
@@ -236,7 +236,7 @@ fn put_append(to: &mut Vec<u8>, append: &AppendEntriesRequest<Types>) {
     }
 }
 
-fn get_append(from: &mut Bytes) -> Result<AppendEntriesRequest<Types>> {
+fn get_append(from: &mut Bytes) -> Result<AppendEntriesRequest<OpenraftTypes>> {
     let (vote, prev_log_id, leader_commit) = (get_vote(from)?, get_place(from)?, get_place(from)?);
     let count = below(number(from)?, ENTRIES_MAX)?;
     let one = |_| entry(number(from)?, get_bytes(from)?);
@@ -251,14 +251,14 @@ fn get_append(from: &mut Bytes) -> Result<AppendEntriesRequest<Types>> {
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
-fn put_ballot(to: &mut Vec<u8>, kind: u8, ballot: &VoteRequest<Types>) {
+fn put_ballot(to: &mut Vec<u8>, kind: u8, ballot: &VoteRequest<OpenraftTypes>) {
     to.put_u8(kind);
     put_vote(to, &ballot.vote);
     put_place(to, ballot.last_log_id.as_ref());
     to.put_u8(u8::from(ballot.leadership_transfer_from.is_some()));
 }
 
-fn get_ballot(from: &mut Bytes) -> Result<VoteRequest<Types>> {
+fn get_ballot(from: &mut Bytes) -> Result<VoteRequest<OpenraftTypes>> {
     let mut ballot = VoteRequest::new(get_vote(from)?, get_place(from)?);
     ballot.leadership_transfer_from = get_flag(from)?.then_some(ballot.vote);
     Ok(ballot)
@@ -281,7 +281,7 @@ mod tests {
         Vote { leader_id: LeaderId { term: 3, node_id: 1 << 32 }, committed: true }
     }
 
-    fn append() -> AppendEntriesRequest<Types> {
+    fn append() -> AppendEntriesRequest<OpenraftTypes> {
         let id = |index| LogId::new(LeaderId { term: 3, node_id: 1 }, index);
         let members = Members::new(vec![BTreeSet::from([1, 2])], BTreeSet::from([1, 2, 3]));
         let payloads = [
@@ -298,28 +298,33 @@ mod tests {
         }
     }
 
-    fn questions() -> Vec<Question> {
+    fn questions() -> Vec<RaftRequest> {
         let row = (Bytes::from_static(b"key"), Bytes::from_static(b"row"));
         vec![
-            Question::Append(append()),
-            Question::Vote(VoteRequest::new(vote(), append().prev_log_id)),
-            Question::Transfer(TransferLeaderRequest::new(vote(), 2, None)),
-            Question::Begin { transfer: 1, vote: vote(), detail: Bytes::from_static(b"detail") },
-            Question::Rows { transfer: 1, number: 2, rows: vec![row.clone(), row] },
-            Question::End { transfer: 1, parts: 2 },
-            Question::Return { member: 1, last: append().prev_log_id },
+            RaftRequest::Append(append()),
+            RaftRequest::Vote(VoteRequest::new(vote(), append().prev_log_id)),
+            RaftRequest::Transfer(TransferLeaderRequest::new(vote(), 2, None)),
+            RaftRequest::Begin { transfer: 1, vote: vote(), detail: Bytes::from_static(b"detail") },
+            RaftRequest::Rows { transfer: 1, number: 2, rows: vec![row.clone(), row] },
+            RaftRequest::End { transfer: 1, parts: 2 },
+            RaftRequest::Return { member: 1, last: append().prev_log_id },
         ]
     }
 
-    fn answers() -> Vec<Answer> {
+    fn answers() -> Vec<RaftResponse> {
         let last_log_id = append().prev_log_id;
         vec![
-            Answer::Append(AppendAnswer::Conflict),
-            Answer::Append(AppendAnswer::HigherVote(vote())),
-            Answer::Vote(VoteResponse { vote: vote(), vote_granted: true, last_log_id }),
-            Answer::Snapshot(vote()),
-            Answer::Failed("why".to_owned()),
-            Answer::Return(Report { leads: true, can_miss: false, had: None, last: last_log_id }),
+            RaftResponse::Append(AppendOutcome::Conflict),
+            RaftResponse::Append(AppendOutcome::HigherVote(vote())),
+            RaftResponse::Vote(VoteResponse { vote: vote(), vote_granted: true, last_log_id }),
+            RaftResponse::Snapshot(vote()),
+            RaftResponse::Failed("why".to_owned()),
+            RaftResponse::Return(RejoinReport {
+                leads: true,
+                can_miss: false,
+                had: None,
+                last: last_log_id,
+            }),
         ]
     }
 
@@ -329,36 +334,36 @@ mod tests {
         for (leadership_transfer_from, flag) in [(None, 0), (Some(vote()), 1)] {
             let request = VoteRequest { vote: vote(), last_log_id: None, leadership_transfer_from };
             let mut bytes = Vec::new();
-            Question::Vote(request).put(&mut bytes);
+            RaftRequest::Vote(request).put(&mut bytes);
             assert_eq!(bytes, [&[2], &vote_bytes[..], &[0, flag]].concat());
         }
         let answers = [
-            (AppendAnswer::Success, vec![1]),
-            (AppendAnswer::Conflict, vec![3]),
-            (AppendAnswer::HigherVote(vote()), [&[4], &vote_bytes[..]].concat()),
+            (AppendOutcome::Success, vec![1]),
+            (AppendOutcome::Conflict, vec![3]),
+            (AppendOutcome::HigherVote(vote()), [&[4], &vote_bytes[..]].concat()),
         ];
         for (answer, bytes) in answers {
-            assert_eq!(Answer::Append(answer).encode(), bytes);
+            assert_eq!(RaftResponse::Append(answer).encode(), bytes);
         }
     }
 
     /// What is understood has one form, but for the words of a failure: those may have been no words.
     #[test]
     fn arbitrary_input_is_a_question_or_an_answer_or_refused() {
-        let encoded = |question: &Question| {
+        let encoded = |question: &RaftRequest| {
             let mut bytes = Vec::new();
             question.put(&mut bytes);
             Bytes::from(bytes)
         };
         let seeds = questions().iter().map(encoded).collect::<Vec<_>>();
-        let seeds = [seeds, answers().iter().map(Answer::encode).collect()].concat();
+        let seeds = [seeds, answers().iter().map(RaftResponse::encode).collect()].concat();
         fuzz::target("raft-message").seeds(seeds).run(|bytes| {
             let bytes = Bytes::copy_from_slice(bytes);
-            if let Ok(question) = Question::decode(bytes.clone()) {
+            if let Ok(question) = RaftRequest::decode(bytes.clone()) {
                 assert_eq!(encoded(&question), bytes);
             }
-            match Answer::decode(bytes.clone()) {
-                Ok(Answer::Failed(_)) | Err(_) => {}
+            match RaftResponse::decode(bytes.clone()) {
+                Ok(RaftResponse::Failed(_)) | Err(_) => {}
                 Ok(answer) => assert_eq!(answer.encode(), bytes),
             }
         });

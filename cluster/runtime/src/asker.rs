@@ -17,13 +17,13 @@ type Callback = Box<dyn FnOnce(Vec<Answer>, Time) + Send>;
 
 /// Receives the answer to one request. If it is dropped without one, the outcome of the request is unknown.
 pub struct ReplyHandle {
-    together: Arc<Shared<Together>>,
+    together: Arc<Shared<RequestBatchReplies>>,
     at: usize,
     has_replied: bool,
 }
 
 /// Collects the answers to a batch of requests.
-struct Together {
+struct RequestBatchReplies {
     answers: Vec<Answer>,
     unanswered: usize,
     time: Time,
@@ -42,8 +42,12 @@ impl ReplyHandle {
         }
         let answers = vec![Answer::Failure(Failure::Unknown); count];
         let (time, callback) = (Time::default(), Some(Box::new(callback) as Callback));
-        let together =
-            Arc::new(Shared::new(Together { answers, unanswered: count, time, callback }));
+        let together = Arc::new(Shared::new(RequestBatchReplies {
+            answers,
+            unanswered: count,
+            time,
+            callback,
+        }));
         let reply_handle =
             move |at| Self { together: Arc::clone(&together), at, has_replied: false };
         Some((0..count).map(reply_handle)).into_iter().flatten()

@@ -12,15 +12,15 @@ use cluster::sharing::GroupId;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::Time;
-use raft::peers::{NoAnswer, Question, Topic};
+use raft::peers::{NoAnswer, PeerRequest, Topic};
 use tasks::Moment;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::asker::{self, ReplyHandle};
 use crate::client::REQUEST_DEADLINE;
-use crate::router::{ATTEMPT_TIMEOUT, LANE, Router, Target};
-use crate::shard::{Inbox, Item};
+use crate::router::{ATTEMPT_TIMEOUT, LANE, RouteTarget, Router};
+use crate::shard::{ShardInbox, ShardInput};
 use crate::wire::{Message, Reply};
 
 /// Poll interval for the quorum, once the time for retries is over.
@@ -36,9 +36,9 @@ impl Router {
         deadline: Moment,
     ) -> Result<Vec<Answer>, NoAnswer> {
         match self.target(shard, attempt) {
-            Target::Here(inbox) => self.ask_here(shard, &inbox, requests, deadline).await,
-            Target::There(node) => self.ask_there(shard, node, requests, deadline).await,
-            Target::Nowhere => Ok(vec![Answer::Failure(Failure::Moved); requests.len()]),
+            RouteTarget::Here(inbox) => self.ask_here(shard, &inbox, requests, deadline).await,
+            RouteTarget::There(node) => self.ask_there(shard, node, requests, deadline).await,
+            RouteTarget::Nowhere => Ok(vec![Answer::Failure(Failure::Moved); requests.len()]),
         }
     }
 
@@ -77,7 +77,7 @@ impl Router {
     async fn ask_here(
         &self,
         shard: ShardId,
-        inbox: &Inbox,
+        inbox: &ShardInbox,
         requests: Vec<Request>,
         deadline: Moment,
     ) -> Result<Vec<Answer>, NoAnswer> {
@@ -166,7 +166,7 @@ impl Router {
         shard: ShardId,
         requests: Vec<Request>,
         time_left: Option<Duration>,
-        question: Question,
+        question: PeerRequest,
     ) {
         let in_progress = self.peers().work_on(question);
         let Some(inbox) = self.inbox(shard) else {
@@ -184,7 +184,7 @@ impl Router {
     fn ask_inbox(
         &self,
         shard: ShardId,
-        inbox: &Inbox,
+        inbox: &ShardInbox,
         requests: Vec<Request>,
         time_left: Duration,
         respond: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
@@ -202,7 +202,7 @@ impl Router {
         let begin_by = began + time_left * 3 / 4;
         for (request, reply_handle) in requests.into_iter().zip(reply_handles) {
             // If the request is refused, its reply handle answers the caller.
-            inbox.send(Item::Request(request, reply_handle, begin_by)).ok();
+            inbox.send(ShardInput::Request(request, reply_handle, begin_by)).ok();
         }
     }
 }

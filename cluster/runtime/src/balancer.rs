@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster::executor::Load;
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::meta::homes::NeedGroups;
 use cluster::meta::leaders::PreferLeader;
 use cluster::meta::splits::SplitAbovePerSecond;
@@ -14,7 +14,7 @@ use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::{Data, Release, data};
 
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::rpc::Rpc;
 use crate::{meta, splitter};
 
@@ -34,34 +34,34 @@ const PEAK_PERCENT_MAX: u64 = 80;
 
 /// The shards that a node leads.
 #[data]
-struct Led(Vec<(ShardId, Load)>);
+struct LedShardLoads(Vec<(ShardId, Load)>);
 
 /// The leader and the load of each shard.
 pub type Loads = BTreeMap<ShardId, (NodeId, Load)>;
 
 /// Asks all nodes for the load of the shards that they lead. Those of a node that does not answer are missing.
 pub async fn loads(rpc: &Rpc) -> Loads {
-    let nodes = rpc.gather::<Led>(SERVICE).await.into_iter();
-    let of_node = |(node, led): (NodeId, Option<Led>)| {
+    let nodes = rpc.gather::<LedShardLoads>(SERVICE).await.into_iter();
+    let of_node = |(node, led): (NodeId, Option<LedShardLoads>)| {
         led.into_iter().flat_map(|it| it.0).map(move |(shard, load)| (shard, (node, load)))
     };
     nodes.flat_map(of_node).collect()
 }
 
 /// Answers [`loads`].
-pub(crate) async fn serve(parts: &Parts) {
+pub(crate) async fn serve(parts: &HostParts) {
     let report = async |_| {
         let mut led = Vec::new();
         for (shard, hosted) in parts.router.all_hosted().range(..META) {
             led.extend(hosted.executor().await.map(|it| (*shard, it.load)));
         }
-        Led(led).encoded(Release::NEWEST).to_vec()
+        LedShardLoads(led).encoded(Release::NEWEST).to_vec()
     };
     parts.rpc.serve(SERVICE, report).await;
 }
 
 /// Takes one balancing step at a time, once two consecutive polls have called for it.
-pub(crate) async fn balance(parts: &Parts) {
+pub(crate) async fn balance(parts: &HostParts) {
     let (router, mut before) = (&parts.router, None);
     let per_second_max = parts.registry.settings.get::<SplitAbovePerSecond>();
     loop {
@@ -70,17 +70,17 @@ pub(crate) async fn balance(parts: &Parts) {
         let is_up = |it| !parts.health.detector.is_down(it);
         let known = router.roster();
         let step = too_busy(&loads, per_second_max)
-            .map(Step::Split)
+            .map(BalancerStep::Split)
             .or_else(|| next_transfer(&known, &loads, is_up))
             .or_else(|| crowded(&known, &loads));
         let source = step.map(|it| loads[&it.shard()].0);
         match step.filter(|_| source == before) {
-            Some(Step::Split(shard)) => splitter::begin_split(router, shard, "load").await,
-            Some(Step::Transfer(shard, node)) => {
+            Some(BalancerStep::Split(shard)) => splitter::begin_split(router, shard, "load").await,
+            Some(BalancerStep::Transfer(shard, node)) => {
                 let done = meta::once(router, "leader", &PreferLeader { shard, node }).await;
                 tracing::info!(shard = shard.0, to = node.0, ?done, "moving leader for its load");
             }
-            Some(Step::AddGroup(_)) => {
+            Some(BalancerStep::AddGroup(_)) => {
                 let groups = u32::try_from(known.groups_wanted(0) + 1).expect("as many as shards");
                 let done = meta::once(router, "groups", &NeedGroups { count: groups }).await;
                 tracing::info!(groups, ?done, "asking for another Raft group for the load");
@@ -92,14 +92,14 @@ pub(crate) async fn balance(parts: &Parts) {
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Step {
+enum BalancerStep {
     Split(ShardId),
     /// Transfers leadership of this shard's group to the node.
     Transfer(ShardId, NodeId),
     AddGroup(ShardId),
 }
 
-impl Step {
+impl BalancerStep {
     fn shard(self) -> ShardId {
         let (Self::Split(shard) | Self::Transfer(shard, _) | Self::AddGroup(shard)) = self;
         shard
@@ -115,7 +115,7 @@ fn too_busy(loads: &Loads, per_second_max: u64) -> Option<ShardId> {
 }
 
 /// The busiest shard of each group, and the load of the whole group.
-fn of_groups(roster: &Roster, loads: &Loads) -> BTreeMap<GroupId, (ShardId, u64)> {
+fn of_groups(roster: &ClusterMetadata, loads: &Loads) -> BTreeMap<GroupId, (ShardId, u64)> {
     let mut groups = BTreeMap::new();
     for (shard, (_, load)) in loads {
         let (busiest, sum) = groups.entry(roster.group_of(*shard)).or_insert((*shard, 0));
@@ -128,16 +128,24 @@ fn of_groups(roster: &Roster, loads: &Loads) -> BTreeMap<GroupId, (ShardId, u64)
 }
 
 /// Asks for another group if one is too busy, while some node leads none.
-fn crowded(roster: &Roster, loads: &Loads) -> Option<Step> {
+fn crowded(roster: &ClusterMetadata, loads: &Loads) -> Option<BalancerStep> {
     let groups = of_groups(roster, loads);
     let may_grow = (roster.groups_wanted(0)..roster.nodes.len()).contains(&groups.len());
     let is_crowded =
         |(shard, sum): &(ShardId, u64)| sum - loads[shard].1.per_second > GROUP_PER_SECOND_MAX;
-    groups.into_values().find(is_crowded).filter(|_| may_grow).map(|it| Step::AddGroup(it.0))
+    groups
+        .into_values()
+        .find(is_crowded)
+        .filter(|_| may_grow)
+        .map(|it| BalancerStep::AddGroup(it.0))
 }
 
 /// The leadership transfer that relieves the busiest node most, by load per weight.
-fn next_transfer(roster: &Roster, loads: &Loads, is_up: impl Fn(NodeId) -> bool) -> Option<Step> {
+fn next_transfer(
+    roster: &ClusterMetadata,
+    loads: &Loads,
+    is_up: impl Fn(NodeId) -> bool,
+) -> Option<BalancerStep> {
     let mut totals = BTreeMap::<NodeId, u64>::new();
     for (node, load) in loads.values() {
         *totals.entry(*node).or_default() += load.per_second;
@@ -159,7 +167,7 @@ fn next_transfer(roster: &Roster, loads: &Loads, is_up: impl Fn(NodeId) -> bool)
         }
     }
     let (after, shard, node) = options.into_iter().min()?;
-    (100 * after <= PEAK_PERCENT_MAX * peak).then_some(Step::Transfer(shard, node))
+    (100 * after <= PEAK_PERCENT_MAX * peak).then_some(BalancerStep::Transfer(shard, node))
 }
 
 #[cfg(test)]
@@ -178,7 +186,7 @@ mod tests {
 
     #[test]
     fn a_leader_moves_where_that_lowers_the_peak() {
-        let mut roster = Roster::default();
+        let mut roster = ClusterMetadata::default();
         for number in 0..4 {
             let (name, zone, address) = Default::default();
             let record = NodeRecord { name, disk: 0, zone, weight: 100, address, release: 3 };
@@ -193,17 +201,22 @@ mod tests {
             ([(1, 400), (1, 400), (2, 0), (3, 0)], None),
         ];
         for (of_shards, expected) in cases {
-            let expected = expected.map(|(shard, to)| Step::Transfer(ShardId(shard), NodeId(to)));
+            let expected =
+                expected.map(|(shard, to)| BalancerStep::Transfer(ShardId(shard), NodeId(to)));
             assert_eq!(next_transfer(&roster, &loads(&of_shards), |_| true), expected);
         }
 
         roster.nodes.remove(&NodeId(0));
         roster.cluster.copies = 3;
-        roster.homes =
-            (0..4).map(|it| (ShardId(it), cluster::meta::homes::Home::first(0))).collect();
+        roster.homes = (0..4)
+            .map(|it| (ShardId(it), cluster::meta::homes::ShardGroupPlacement::first(0)))
+            .collect();
         assert_eq!(next_transfer(&roster, &loads(&[(1, 9_000); 4]), |_| true), None);
         assert_eq!(crowded(&roster, &loads(&[(1, 9_000), (1, 90_000)])), None);
-        assert_eq!(crowded(&roster, &loads(&[(1, 20_000); 4])), Some(Step::AddGroup(ShardId(0))));
+        assert_eq!(
+            crowded(&roster, &loads(&[(1, 20_000); 4])),
+            Some(BalancerStep::AddGroup(ShardId(0)))
+        );
         roster.groups_needed = 2;
         assert_eq!(crowded(&roster, &loads(&[(1, 20_000); 4])), None, "that one is on its way");
     }

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use cluster::limits::{COMMAND_AGE_MAX, SKEW_MAX};
 use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
-use cluster::sender::{Sender, Sent};
+use cluster::sender::{CommandIdAllocator, PendingCommandId};
 use cluster::slots::ShardId;
-use cluster::stream::Mark;
+use cluster::stream::ChangeMark;
 use entity::{Caller, Time, operation};
 use tasks::{Moment, Shared};
 use tokio::sync::OnceCell;
@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use crate::call_span::CallSpan;
 use crate::clock::Clock;
-use crate::follow::follower::{Follower, Kept};
+use crate::follow::follower::{CachedQueryLookup, Follower};
 use crate::meta;
 use crate::node::Node;
 use crate::reads::{CaughtUp, Reads};
@@ -34,31 +34,31 @@ const PATIENT_SENDERS_MAX: usize = 32;
 /// Sends requests to entities. Clones share state.
 #[derive(Clone)]
 pub struct Client {
-    inner: Arc<Inner>,
+    inner: Arc<EntityClientInner>,
     trace: Trace,
     wanted_until: Option<Moment>,
     retried_until: Option<Moment>,
 }
 
-struct Inner {
+struct EntityClientInner {
     node: Node,
     router: Router,
     clock: Arc<dyn Clock>,
     /// Empty until the meta group has given it an incarnation.
-    sender: OnceCell<Shared<Sender>>,
+    sender: OnceCell<Shared<CommandIdAllocator>>,
     /// For commands that may take long: one that is unanswered holds up the window of its sender, and the next
     /// sender takes over when that is full.
-    patient_senders: [OnceCell<Shared<Sender>>; PATIENT_SENDERS_MAX],
+    patient_senders: [OnceCell<Shared<CommandIdAllocator>>; PATIENT_SENDERS_MAX],
 }
 
 /// Releases the id of a command when its caller has the answer or is cancelled; the command is not retried after that.
 /// An id that was never released would fill the sender's window for ever.
-struct Asked<'a> {
-    sender: &'a Shared<Sender>,
-    sent: Sent,
+struct NamedCommandGuard<'a> {
+    sender: &'a Shared<CommandIdAllocator>,
+    sent: PendingCommandId,
 }
 
-impl Drop for Asked<'_> {
+impl Drop for NamedCommandGuard<'_> {
     fn drop(&mut self) {
         self.sender.with(|sender| sender.answered(self.sent));
     }
@@ -69,7 +69,7 @@ impl Client {
     pub fn new(node: &Node, clock: Arc<dyn Clock>) -> Self {
         let (node, router) = (node.clone(), node.router().clone());
         let (sender, patient_senders) = Default::default();
-        let inner = Arc::new(Inner { node, router, clock, sender, patient_senders });
+        let inner = Arc::new(EntityClientInner { node, router, clock, sender, patient_senders });
         Self { inner, trace: Trace::default(), wanted_until: None, retried_until: None }
     }
 
@@ -164,7 +164,7 @@ impl Client {
             };
             let mut birth = self.inner.clock.now().max(router.time(shard));
             while let Some((sent, id)) = sender.with(|sender| sender.name(shard, birth)) {
-                let asked = Asked { sender, sent };
+                let asked = NamedCommandGuard { sender, sent };
                 let named = self.with(caller.clone(), Verb::Command(id), request.clone());
                 let answer = self.send(shard, named, deadline).await;
                 drop(asked);
@@ -183,7 +183,7 @@ impl Client {
     }
 
     async fn send(&self, shard: ShardId, request: Request, deadline: Moment) -> Answer {
-        let mark = Mark::of(&request.to);
+        let mark = ChangeMark::of(&request.to);
         let answer = one(self.route(shard, vec![request], deadline).await);
         // Read your writes: drop the cached answers before the shard's notification arrives.
         self.follower().forget(shard, mark);
@@ -204,7 +204,7 @@ impl Client {
         answers
     }
 
-    fn senders(&self) -> &[OnceCell<Shared<Sender>>] {
+    fn senders(&self) -> &[OnceCell<Shared<CommandIdAllocator>>] {
         if self.retried_until.is_some() {
             &self.inner.patient_senders
         } else {
@@ -216,12 +216,12 @@ impl Client {
     /// incarnation; if that fails, the next one does.
     async fn named<'a>(
         &self,
-        cell: &'a OnceCell<Shared<Sender>>,
+        cell: &'a OnceCell<Shared<CommandIdAllocator>>,
         deadline: Moment,
-    ) -> Result<&'a Shared<Sender>, String> {
+    ) -> Result<&'a Shared<CommandIdAllocator>, String> {
         let take = || async {
             let incarnation = meta::take_incarnation(&self.inner.router).await?;
-            Ok(Shared::new(Sender::new(incarnation)))
+            Ok(Shared::new(CommandIdAllocator::new(incarnation)))
         };
         let context = self.inner.router.peers().context();
         let time_limit = context.true_time(deadline - context.now());
@@ -272,16 +272,16 @@ impl Client {
             .follower()
             .kept(shard, request)
         {
-            Kept::Answer(answer) => Some(answer),
-            Kept::Coming(answer) => {
+            CachedQueryLookup::Answer(answer) => Some(answer),
+            CachedQueryLookup::Coming(answer) => {
                 coming.push((index, shard, request.clone(), answer));
                 Some(Answer::Failure(Failure::Moved))
             }
-            Kept::Asked(asking) => {
+            CachedQueryLookup::Asked(asking) => {
                 asked.push((index, asking));
                 None
             }
-            Kept::Nothing => None,
+            CachedQueryLookup::Nothing => None,
         };
         let mut answers =
             self.ask_unless(&CaughtUp::default(), caller, requests, deadline, known).await;
@@ -427,10 +427,10 @@ mod tests {
 
     #[test]
     fn an_abandoned_request_frees_its_sequence_number() {
-        let sender = Shared::new(Sender::new(7));
+        let sender = Shared::new(CommandIdAllocator::new(7));
         let name = || sender.with(|it| it.name(ShardId(1), Time(5))).expect("few wait");
         let (sent, _) = name();
-        drop(Asked { sender: &sender, sent });
+        drop(NamedCommandGuard { sender: &sender, sent });
         let (_, RequestId::Inside { acknowledged, .. }) = name() else { panic!("a name of ours") };
         assert_eq!(acknowledged, 1);
     }

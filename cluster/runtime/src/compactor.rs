@@ -25,7 +25,7 @@ const POLLS_PER_FLUSH: u32 = 2 * POLLS_PER_AGE;
 
 /// Why the log is purged, which decides how much of it stays.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Reason {
+enum LogPurgeReason {
     /// A group has written many entries. Retains those that slightly lagging followers and readers need.
     Count,
     /// Entries are old. Retains those that any member or reader needs.
@@ -50,13 +50,13 @@ pub(crate) async fn keep_short(host: &Host) {
         // The current segment stays in any case.
         let can_shrink = host.0.appender.segments() > 1;
         let reason = if host.is_log_long() || probe::buggify!(LogForgotten) {
-            Reason::Size
+            LogPurgeReason::Size
         } else if can_shrink && is_full {
-            Reason::FullDisk
+            LogPurgeReason::FullDisk
         } else if can_shrink && poll.is_multiple_of(POLLS_PER_AGE) {
-            Reason::Age
+            LogPurgeReason::Age
         } else {
-            Reason::Count
+            LogPurgeReason::Count
         };
         // Up to the snapshots of an earlier poll.
         let groups = host.router().groups();
@@ -65,7 +65,7 @@ pub(crate) async fn keep_short(host: &Host) {
         if poll.is_multiple_of(POLLS_PER_AGE) {
             old = groups.iter().map(|it| (it.id(), it.status().applied)).collect();
         }
-        if reason != Reason::Count || probe::buggify!(SnapshotTaken) {
+        if reason != LogPurgeReason::Count || probe::buggify!(SnapshotTaken) {
             for group in &groups {
                 group.compact().await;
             }
@@ -99,7 +99,7 @@ pub(crate) async fn keep_short(host: &Host) {
 fn purgeable(
     host: &Host,
     group: &Group,
-    reason: Reason,
+    reason: LogPurgeReason,
     old: &BTreeMap<GroupId, u64>,
 ) -> Option<u64> {
     let (parts, status) = (&host.0, group.status());
@@ -112,24 +112,24 @@ fn purgeable(
     let held =
         || parts.log_holds.purgeable(&parts.router.roster(), group.id(), group.context().now());
     let upto = match reason {
-        Reason::Count => {
+        LogPurgeReason::Count => {
             // A snapshot of many shards is expensive, so a shared log is retained for a member that is down.
             needed.extend(followers.filter(|_| has_room && is_shared(group.id())));
             group.can_trim()?.min(held())
         }
-        Reason::Age => {
+        LogPurgeReason::Age => {
             needed.extend(followers);
             // Only the leader knows what a member lacks, and any voter may lead when that one returns.
             let upto = if status.voters.iter().all(is_up) { group.can_forget() } else { None };
             upto?.min(*old.get(&group.id())?).min(held())
         }
-        Reason::FullDisk => {
+        LogPurgeReason::FullDisk => {
             // A member whose disk or link hangs counts as up, and would keep this disk full.
             let old = old.get(&group.id()).copied().unwrap_or(0);
             needed.extend(followers.filter(|it| is_up(&it.0) && it.1 >= old));
             group.can_forget()?
         }
-        Reason::Size => group.can_forget()?,
+        LogPurgeReason::Size => group.can_forget()?,
     };
     Some(needed.iter().map(|it| it.1).fold(upto, u64::min)).filter(|it| *it > status.purged)
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use entity::{Data, Release, data};
 use tasks::{Moment, Shared};
 
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::rpc::Rpc;
 
 /// The [service](crate::rpc) that answers with a [`CostReport`].
@@ -22,7 +22,7 @@ const WINDOW_SECONDS: u64 = 5;
 const NAMES_MAX: usize = 10;
 
 /// Milliseconds by name, for systems, callers and entities.
-type Sums = [BTreeMap<String, u64>; 3];
+type CostSums = [BTreeMap<String, u64>; 3];
 
 /// A class of work, the most urgent first.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -36,12 +36,12 @@ pub enum Class {
 }
 
 impl Class {
-    /// The names of all classes, in the order of [`Waits`].
+    /// The names of all classes, in the order of [`QueueWaits`].
     pub const NAMES: [&str; 3] = ["consensus", "interactive", "bulk"];
 }
 
 /// The longest recent wait of each class for its turn, in milliseconds.
-pub type Waits = [u64; 3];
+pub type QueueWaits = [u64; 3];
 
 /// Systematic sampling: the work that completes a millisecond is charged with all of it. So cheap work needs no name.
 #[derive(Debug, Default)]
@@ -49,16 +49,16 @@ pub struct Sampler(Duration);
 
 /// The samples of a node.
 #[derive(Debug, Default)]
-pub struct Costs(Shared<Samples>);
+pub struct Costs(Shared<CostSamples>);
 
 #[derive(Default)]
-struct Samples {
+struct CostSamples {
     /// By the beginning of each recent second. A thread adds at most a thousand names to one.
-    recent: Vec<(Moment, Sums)>,
+    recent: Vec<(Moment, CostSums)>,
     totals: BTreeMap<&'static str, u64>,
-    waits: Vec<(Moment, Waits)>,
+    waits: Vec<(Moment, QueueWaits)>,
     /// By ticket. There is at most one for each thread that runs slow handlers.
-    running: BTreeMap<u64, Run>,
+    running: BTreeMap<u64, DetachedHandlerRun>,
     last_ticket: u64,
     /// Samples the time that is left to charge when a run ends.
     remainders: Sampler,
@@ -66,15 +66,15 @@ struct Samples {
 
 /// The names that a handler's time is charged to.
 #[derive(Clone)]
-pub(crate) struct Labels {
+pub(crate) struct CostLabels {
     pub(crate) system: &'static str,
     pub(crate) caller: String,
     pub(crate) entity: String,
 }
 
 /// A handler that is running beside its shard.
-struct Run {
-    labels: Labels,
+struct DetachedHandlerRun {
+    labels: CostLabels,
     began: Moment,
     charged: Duration,
 }
@@ -111,7 +111,7 @@ impl Costs {
         entity: Option<String>,
         millis: u64,
     ) {
-        self.0.with(|Samples { recent, totals, .. }| {
+        self.0.with(|CostSamples { recent, totals, .. }| {
             *totals.entry(system).or_default() += millis;
             let names = [system.to_owned(), caller].into_iter().chain(entity);
             for (sums, name) in this_second(recent, now).iter_mut().zip(names) {
@@ -121,22 +121,25 @@ impl Costs {
     }
 
     /// Adds a sample of a handler.
-    pub(crate) fn charge(&self, now: Moment, labels: Labels, millis: u64) {
+    pub(crate) fn charge(&self, now: Moment, labels: CostLabels, millis: u64) {
         self.add(now, labels.system, labels.caller, Some(labels.entity), millis);
     }
 
     /// Notes that a handler begins to run beside its shard. Returns the ticket for [`Self::end_run`].
-    pub(crate) fn begin_run(&self, began: Moment, labels: Labels) -> u64 {
+    pub(crate) fn begin_run(&self, began: Moment, labels: CostLabels) -> u64 {
         self.0.with(|it| {
             it.last_ticket += 1;
-            it.running.insert(it.last_ticket, Run { labels, began, charged: Duration::ZERO });
+            it.running.insert(
+                it.last_ticket,
+                DetachedHandlerRun { labels, began, charged: Duration::ZERO },
+            );
             it.last_ticket
         })
     }
 
     /// Charges the running handlers up to now. A node calls it several times a second.
     pub fn charge_running(&self, now: Moment) {
-        let sample = |run: &mut Run| {
+        let sample = |run: &mut DetachedHandlerRun| {
             let millis = Sampler::default().add(now - (run.began + run.charged))?;
             run.charged += Duration::from_millis(millis);
             Some((run.labels.clone(), millis))
@@ -150,7 +153,7 @@ impl Costs {
     /// Ends a run, and charges the part of its time that has not been charged yet.
     pub(crate) fn end_run(&self, now: Moment, ticket: u64, took: Duration) {
         let due = self.0.with(|it| {
-            let Run { labels, charged, .. } = it.running.remove(&ticket)?;
+            let DetachedHandlerRun { labels, charged, .. } = it.running.remove(&ticket)?;
             Some((labels, it.remainders.add(took.saturating_sub(charged))?))
         });
         if let Some((labels, millis)) = due {
@@ -168,7 +171,7 @@ impl Costs {
     }
 
     /// The waits on this node.
-    pub fn waits(&self, now: Moment) -> Waits {
+    pub fn waits(&self, now: Moment) -> QueueWaits {
         let seconds = self.0.with(|it| it.waits.clone()).into_iter();
         longest(seconds.filter(|it| (now - it.0).as_secs() <= WINDOW_SECONDS).map(|it| it.1))
     }
@@ -196,9 +199,9 @@ impl CostReport {
     fn of(
         parts: impl Iterator<Item = [Vec<(String, u64)>; 3]>,
         seconds: u64,
-        waits: Waits,
+        waits: QueueWaits,
     ) -> Self {
-        let mut sums = Sums::default();
+        let mut sums = CostSums::default();
         for (index, list) in parts.flat_map(|it| it.into_iter().enumerate()) {
             for (name, millis) in list {
                 *sums[index].entry(name).or_default() += millis;
@@ -224,26 +227,26 @@ fn this_second<T: Default>(seconds: &mut Vec<(Moment, T)>, now: Moment) -> &mut 
     &mut seconds.last_mut().expect("one was added").1
 }
 
-fn longest(all: impl Iterator<Item = Waits>) -> Waits {
-    all.fold(Waits::default(), |a, b| std::array::from_fn(|class| a[class].max(b[class])))
+fn longest(all: impl Iterator<Item = QueueWaits>) -> QueueWaits {
+    all.fold(QueueWaits::default(), |a, b| std::array::from_fn(|class| a[class].max(b[class])))
 }
 
 /// Answers with the report of this node.
-pub(crate) async fn serve(parts: &Parts) {
+pub(crate) async fn serve(parts: &HostParts) {
     let report = || parts.costs.report(parts.router.peers().context().now());
     parts.rpc.serve(SERVICE, |_| ready(report().encoded(Release::NEWEST).to_vec())).await;
 }
 
 #[cfg(test)]
 mod tests {
-    use tasks::{Drift, NodeContext};
+    use tasks::{ClockDrift, NodeContext};
 
     use super::*;
 
     #[tokio::test]
     async fn a_rare_costly_caller_ranks_above_a_frequent_cheap_one_and_is_forgotten() {
         let (costs, mut sampler) = (Costs::default(), Sampler::default());
-        let began = NodeContext::new(1, Drift::default()).now();
+        let began = NodeContext::new(1, ClockDrift::default()).now();
         let at = |millis| began + Duration::from_millis(millis);
         for now in 0..8_000 {
             let rare = (now % 500 == 0).then_some(("rare", 100_000));
@@ -261,9 +264,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_long_handler_is_charged_while_it_runs_and_only_once() {
-        let (costs, began) = (Costs::default(), NodeContext::new(1, Drift::default()).now());
+        let (costs, began) = (Costs::default(), NodeContext::new(1, ClockDrift::default()).now());
         let at = |millis| began + Duration::from_millis(millis);
-        let labels = Labels { system: "chat", caller: "operator".into(), entity: "room".into() };
+        let labels =
+            CostLabels { system: "chat", caller: "operator".into(), entity: "room".into() };
         let ticket = costs.begin_run(began, labels);
         for tick in 1..=140 {
             costs.charge_running(at(tick * 250));
@@ -279,7 +283,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_longest_wait_of_a_class_counts_until_it_is_old() {
-        let (costs, began) = (Costs::default(), NodeContext::new(1, Drift::default()).now());
+        let (costs, began) = (Costs::default(), NodeContext::new(1, ClockDrift::default()).now());
         let at = |seconds| began + Duration::from_secs(seconds);
         for (second, class, millis) in [
             (0, Class::Bulk, 90),

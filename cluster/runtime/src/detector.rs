@@ -35,26 +35,26 @@ const ENDING_MAX: Duration = Duration::from_millis(300);
 /// Failure detector based on what this node has heard itself; reports of third nodes do not count.
 #[derive(Default)]
 pub(crate) struct FailureDetector {
-    heard: Shared<Heard>,
+    heard: Shared<HeartbeatState>,
 }
 
 #[derive(Default)]
-struct Heard {
-    nodes: BTreeMap<NodeId, Sign>,
+struct HeartbeatState {
+    nodes: BTreeMap<NodeId, LastHeartbeat>,
     looked: Option<Moment>,
 }
 
-struct Sign {
+struct LastHeartbeat {
     at: Moment,
     is_down: bool,
     /// When its shutdown notice came.
     ended: Option<Moment>,
 }
 
-impl Heard {
+impl HeartbeatState {
     /// The last heartbeat of a node. An unknown node counts as heard just now.
-    fn of(&mut self, node: NodeId, now: Moment) -> &mut Sign {
-        self.nodes.entry(node).or_insert(Sign { at: now, is_down: false, ended: None })
+    fn of(&mut self, node: NodeId, now: Moment) -> &mut LastHeartbeat {
+        self.nodes.entry(node).or_insert(LastHeartbeat { at: now, is_down: false, ended: None })
     }
 }
 
@@ -101,7 +101,7 @@ impl FailureDetector {
 
     /// The nodes that have been silent for longer than `duration`.
     pub(crate) fn silent(&self, duration: Duration, now: Moment) -> BTreeSet<NodeId> {
-        let is_silent = |(node, sign): (&NodeId, &Sign)| {
+        let is_silent = |(node, sign): (&NodeId, &LastHeartbeat)| {
             (sign.is_down && now - sign.at > duration).then_some(*node)
         };
         self.heard.with(|heard| heard.nodes.iter().filter_map(is_silent).collect())
@@ -109,7 +109,7 @@ impl FailureDetector {
 
     /// The nodes that count as up, and have been silent for longer than `duration`.
     fn quiet(&self, duration: Duration, now: Moment) -> BTreeSet<NodeId> {
-        let is_quiet = |(node, sign): (&NodeId, &Sign)| {
+        let is_quiet = |(node, sign): (&NodeId, &LastHeartbeat)| {
             (!sign.is_down && now - sign.at > duration).then_some(*node)
         };
         self.heard.with(|heard| heard.nodes.iter().filter_map(is_quiet).collect())
@@ -117,7 +117,8 @@ impl FailureDetector {
 
     /// How long a node that counts as down has been silent.
     pub(crate) fn silence(&self, node: NodeId, now: Moment) -> Option<Duration> {
-        let sign = |heard: &mut Heard| heard.nodes.get(&node).map(|it| (it.is_down, it.at));
+        let sign =
+            |heard: &mut HeartbeatState| heard.nodes.get(&node).map(|it| (it.is_down, it.at));
         self.heard.with(sign).and_then(|(is_down, at)| is_down.then(|| now - at))
     }
 
@@ -243,7 +244,7 @@ fn give_up(shards: &Router, node: NodeId) {
 
 #[cfg(test)]
 mod tests {
-    use tasks::{Drift, NodeContext};
+    use tasks::{ClockDrift, NodeContext};
 
     use super::*;
 
@@ -269,7 +270,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn silence_is_noticed_once() {
         let (context, detector) =
-            (NodeContext::new(1, Drift::default()), FailureDetector::default());
+            (NodeContext::new(1, ClockDrift::default()), FailureDetector::default());
         assert_eq!(pass(&context, &detector, &OTHERS, 10).await, []);
         assert_eq!(pass(&context, &detector, &[NodeId(2)], 10).await, [NodeId(3)]);
         assert!(detector.is_down(NodeId(3)) && !detector.is_down(NodeId(2)));
@@ -283,7 +284,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_node_announces_its_shutdown_and_may_return() {
         let (context, detector) =
-            (NodeContext::new(1, Drift::default()), FailureDetector::default());
+            (NodeContext::new(1, ClockDrift::default()), FailureDetector::default());
         assert_eq!(pass(&context, &detector, &OTHERS, 3).await, []);
         assert!(
             detector.ended(NodeId(3), context.now()) && !detector.ended(NodeId(3), context.now())
@@ -300,7 +301,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_paused_node_suspects_no_others() {
         let (context, detector) =
-            (NodeContext::new(1, Drift::default()), FailureDetector::default());
+            (NodeContext::new(1, ClockDrift::default()), FailureDetector::default());
         assert_eq!(pass(&context, &detector, &OTHERS, 3).await, []);
         context.sleep(Duration::from_mins(1)).await;
         assert_eq!(pass(&context, &detector, &OTHERS, 3).await, []);

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster::meta::api::{Assign, Retire};
-use cluster::meta::{Member, Roster};
+use cluster::meta::{ClusterMetadata, Member};
 use cluster::sharing::GroupId;
 use cluster::transport::NodeId;
 
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::meta;
-use crate::migration::planner::Planner;
+use crate::migration::planner::MigrationPlanner;
 use crate::router::Router;
 use crate::wire::Members;
 
@@ -20,9 +20,9 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 /// Moves groups to where they should be, one after the other, as long as this node leads the meta
 /// group. A node that is silent or does not answer for `replace_after` is assigned no replicas.
-pub(crate) async fn drive(parts: &Parts) {
+pub(crate) async fn drive(parts: &HostParts) {
     let (shards, health, replace_after) = (&parts.router, &parts.health, parts.replace_after);
-    let (context, mut planner) = (shards.peers().context(), Planner::new(parts));
+    let (context, mut planner) = (shards.peers().context(), MigrationPlanner::new(parts));
     loop {
         context.tick(probe::knob!(PlacementPeriod, PERIOD)).await;
         if probe::buggify!(PlacementSkipped) {
@@ -71,7 +71,7 @@ pub(crate) async fn drive(parts: &Parts) {
 }
 
 /// A node that was replaced by another one of the same name, and must give up all its replicas.
-fn replaced(roster: &Roster) -> Option<NodeId> {
+fn replaced(roster: &ClusterMetadata) -> Option<NodeId> {
     let is_newer = |(node, name): (&NodeId, &str)| {
         roster.nodes.iter().any(|(other, it)| other > node && it.name == name)
     };
@@ -90,7 +90,7 @@ async fn retire(shards: &Router, node: Option<NodeId>) {
 /// The first group whose placement differs from its target, and that target. Replicas stay in place and in order where
 /// they can, and move only to responsive nodes. The caller may restrict the choice to one group.
 fn next_move(
-    roster: &Roster,
+    roster: &ClusterMetadata,
     gone: &BTreeSet<NodeId>,
     is_reachable: impl Fn(NodeId) -> bool,
     only: Option<GroupId>,
@@ -122,7 +122,11 @@ enum MoveState {
     Busy,
 }
 
-async fn under_way(shards: &Router, roster: &Roster, gone: &BTreeSet<NodeId>) -> MoveState {
+async fn under_way(
+    shards: &Router,
+    roster: &ClusterMetadata,
+    gone: &BTreeSet<NodeId>,
+) -> MoveState {
     let mut way = MoveState::Clear;
     for (shard, assignment) in &roster.assignments {
         let wanted: BTreeSet<_> = assignment.members.iter().copied().collect();
@@ -154,7 +158,7 @@ mod tests {
 
     use super::*;
 
-    fn roster(nodes: u32, weight: impl Fn(u32) -> u32) -> Roster {
+    fn roster(nodes: u32, weight: impl Fn(u32) -> u32) -> ClusterMetadata {
         let node = |number: u32| {
             let record = NodeRecord {
                 name: format!("n{number}"),
@@ -167,13 +171,13 @@ mod tests {
             (NodeId(number), record)
         };
         let cluster = Cluster { copies: 3, shards: 8, ..Cluster::default() };
-        let mut roster = Roster::default();
+        let mut roster = ClusterMetadata::default();
         (roster.cluster, roster.nodes) = (cluster, (1..=nodes).map(node).collect());
         roster
     }
 
     /// Takes moves until there is none. Returns how many there were.
-    fn settle(roster: &mut Roster, gone: &BTreeSet<NodeId>) -> usize {
+    fn settle(roster: &mut ClusterMetadata, gone: &BTreeSet<NodeId>) -> usize {
         let mut moves = 0;
         while let Some(Assign { shard, after, nodes, .. }) = next_move(roster, gone, |_| true, None)
         {
@@ -186,7 +190,7 @@ mod tests {
         moves
     }
 
-    fn holds(roster: &Roster, node: u32) -> usize {
+    fn holds(roster: &ClusterMetadata, node: u32) -> usize {
         let members = roster.assignments.values().flat_map(|it| &it.members);
         members.filter(|it| it.node == node).count()
     }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::meta::api::Finalize;
 use cluster::transport::NodeId;
 use entity::Release;
@@ -45,6 +45,6 @@ pub(crate) async fn raise(router: &Router) {
 }
 
 /// The nodes whose last recorded start was with an older program.
-fn awaited_nodes(roster: &Roster) -> Vec<NodeId> {
+fn awaited_nodes(roster: &ClusterMetadata) -> Vec<NodeId> {
     roster.nodes.iter().filter(|it| it.1.release < Release::NEWEST.0).map(|it| *it.0).collect()
 }

@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::executor::{Knobs, Monitor};
-use cluster::meta::{Member, Roster};
+use cluster::executor::{ExecutorLimits, Monitor};
+use cluster::meta::{ClusterMetadata, Member};
 use cluster::sharing::GroupId;
 use cluster::slots::META;
 use engine::{Engine, State};
 use entity::registry::Registry;
 use fdb::Fdb;
 use raft::group::Group;
-use raft::machine::Watch;
+use raft::machine::ApplyCallback;
 use raft::quorum_reads::QuorumReads;
 use raft::timing::Timing;
 use tasks::{Moment, Offload, Shared};
@@ -25,21 +25,21 @@ use crate::costs::Costs;
 use crate::disk::Disk;
 use crate::follow::follower::Follower;
 use crate::health::NodeHealth;
-use crate::leave::Leave;
+use crate::leave::{self, Leave};
 use crate::reads::ReplicaReader;
 use crate::report::{self, NodeReport};
 use crate::router::Router;
 use crate::rpc::Rpc;
 use crate::traffic::Counters;
-use crate::wire::{Reply, Sign};
-use crate::{leave, member_id, membership, replica};
+use crate::wire::{NodeHeartbeat, Reply};
+use crate::{member_id, membership, replica};
 
 /// The parts that all shards of a node share. Clones share state.
 #[derive(Clone)]
-pub struct Host(pub(crate) Arc<Parts>);
+pub struct Host(pub(crate) Arc<HostParts>);
 
 /// The parts of a [`Host`].
-pub struct Parts {
+pub struct HostParts {
     pub router: Router,
     /// Failures of other nodes, the progress of replicas, and the clock.
     pub(crate) health: Arc<NodeHealth>,
@@ -77,7 +77,7 @@ pub struct Parts {
     /// The registered kinds.
     pub registry: Arc<Registry>,
     /// Limits of the executors.
-    pub knobs: Knobs,
+    pub knobs: ExecutorLimits,
     /// Timeouts and log retention of the groups.
     pub timing: Timing,
     /// Silence after which a node's replicas are reassigned.
@@ -89,7 +89,7 @@ pub struct Parts {
     /// Entries that backups have not read yet.
     pub(crate) log_holds: LogHolds,
     /// Called on every change of rows.
-    pub watch: Watch,
+    pub watch: ApplyCallback,
     /// The members that begin the meta group, on the nodes that found a cluster.
     pub founders: Vec<Member>,
     /// This node's member of the meta group, unless the roster has a newer one.
@@ -104,7 +104,7 @@ pub struct Parts {
 const ROWS_PERIOD: Duration = Duration::from_secs(1);
 
 impl Host {
-    pub fn new(parts: Parts) -> Self {
+    pub fn new(parts: HostParts) -> Self {
         Self(Arc::new(parts))
     }
 
@@ -153,11 +153,11 @@ impl Host {
     pub(crate) fn sign(&self) -> Reply {
         let parts = &self.0;
         let sign = if parts.leave.is_begun() {
-            Sign::Leaving
+            NodeHeartbeat::Leaving
         } else if membership::is_fit(&parts.router, &parts.health, &parts.disk) {
-            Sign::Fit
+            NodeHeartbeat::Fit
         } else {
-            Sign::Unfit
+            NodeHeartbeat::Unfit
         };
         Reply::Here(sign, parts.clock.system())
     }
@@ -185,7 +185,7 @@ impl Host {
     }
 
     /// The groups that the roster assigns to this node, or of which it still has data.
-    pub(crate) fn groups(&self, roster: &Roster) -> BTreeSet<GroupId> {
+    pub(crate) fn groups(&self, roster: &ClusterMetadata) -> BTreeSet<GroupId> {
         let me = self.0.router.peers().me();
         // A crash may leave rows without a log, and a log without rows.
         let rows = self.0.engine.groups().into_iter().map(|(group, _)| group);
@@ -208,7 +208,7 @@ impl Host {
     }
 }
 
-impl Parts {
+impl HostParts {
     /// Describes the damage to the rows of a group, if there is any.
     pub(crate) fn row_damage(&self, group: GroupId) -> Option<String> {
         match self.engine.state(group)? {

@@ -3,26 +3,26 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cluster::executor::Status;
+use cluster::executor::ExecutorStatus;
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use entity::Release;
 use raft::export::ShardReplica;
 use raft::group::Group;
-use raft::peers::Question;
+use raft::peers::PeerRequest;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::ledgers::Ledgers;
 use crate::router::Router;
-use crate::shard::{Inbox, Item};
+use crate::shard::{ShardInbox, ShardInput};
 
 /// What this node hosts of a shard.
 #[derive(Clone, Default)]
-pub struct Hosted {
+pub struct HostedShard {
     /// Its member of the shard's group, once it runs.
     pub group: Option<Group>,
     /// The shard's input queue, while this node leads it.
-    pub inbox: Option<Inbox>,
+    pub inbox: Option<ShardInbox>,
     /// The release whose layouts the shard writes, while this node leads it.
     pub release: Option<Release>,
 }
@@ -31,23 +31,23 @@ pub struct Hosted {
 pub(crate) struct HostedGroup {
     pub(crate) group: Group,
     /// Queue of Raft requests from other members.
-    pub(crate) questions: mpsc::Sender<(Question, Bytes)>,
+    pub(crate) questions: mpsc::Sender<(PeerRequest, Bytes)>,
     /// While it leads and takes requests.
-    pub(crate) led: Option<Led>,
+    pub(crate) led: Option<LedGroup>,
 }
 
 /// A group that this node leads.
-pub(crate) struct Led {
+pub(crate) struct LedGroup {
     pub(crate) ledgers: Ledgers,
     pub(crate) release: Release,
-    pub(crate) inboxes: BTreeMap<ShardId, Inbox>,
+    pub(crate) inboxes: BTreeMap<ShardId, ShardInbox>,
 }
 
-impl Hosted {
+impl HostedShard {
     /// Status of the executor, while this node leads the shard.
-    pub async fn executor(&self) -> Option<Status> {
+    pub async fn executor(&self) -> Option<ExecutorStatus> {
         let (sender, receiver) = oneshot::channel();
-        self.inbox.as_ref()?.send(Item::Status(sender)).ok()?;
+        self.inbox.as_ref()?.send(ShardInput::Status(sender)).ok()?;
         receiver.await.ok()
     }
 }
@@ -78,23 +78,23 @@ impl Router {
     }
 
     /// What this node hosts of a shard.
-    pub fn hosted(&self, shard: ShardId) -> Option<Hosted> {
+    pub fn hosted(&self, shard: ShardId) -> Option<HostedShard> {
         self.with_group(self.group_of(shard), |it| {
             let led =
                 it.led.as_ref().and_then(|it| Some((it.inboxes.get(&shard)?.clone(), it.release)));
             let (inbox, release) = led.unzip();
-            Hosted { group: Some(it.group.clone()), inbox, release }
+            HostedShard { group: Some(it.group.clone()), inbox, release }
         })
     }
 
     /// Every shard that this node hosts.
-    pub fn all_hosted(&self) -> BTreeMap<ShardId, Hosted> {
+    pub fn all_hosted(&self) -> BTreeMap<ShardId, HostedShard> {
         let roster = self.roster();
         roster.shards().chain([META]).filter_map(|it| Some((it, self.hosted(it)?))).collect()
     }
 
     /// The input queue of a shard, if this node leads it.
-    pub(crate) fn inbox(&self, shard: ShardId) -> Option<Inbox> {
+    pub(crate) fn inbox(&self, shard: ShardId) -> Option<ShardInbox> {
         self.with_group(self.group_of(shard), |it| it.led.as_ref()?.inboxes.get(&shard).cloned())?
     }
 

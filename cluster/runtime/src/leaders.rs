@@ -14,12 +14,12 @@ const BELIEVED: Duration = Duration::from_secs(1);
 
 /// Cache of the leader of each group, and of the time of each shard.
 #[derive(Default)]
-pub(crate) struct Leaders {
+pub(crate) struct LeaderCache {
     nodes: Shared<BTreeMap<GroupId, Option<(NodeId, Moment)>>>,
     times: Shared<BTreeMap<ShardId, Time>>,
 }
 
-impl Leaders {
+impl LeaderCache {
     /// The leader of a group, if a node has named it lately.
     pub(crate) fn of(&self, group: GroupId, context: &NodeContext) -> Option<NodeId> {
         let (node, at) = self.nodes.with(|it| *it.get(&group)?)?;

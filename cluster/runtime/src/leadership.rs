@@ -18,8 +18,8 @@ use raft::ledger::RaftLedger;
 use raft::shared_log::SharedLog;
 use tokio::task::JoinHandle;
 
-use crate::host::Parts;
-use crate::hosted::Led;
+use crate::host::HostParts;
+use crate::hosted::LedGroup;
 use crate::ledgers::Ledgers;
 use crate::replica::LIFE_PAUSE;
 use crate::router::Router;
@@ -28,7 +28,7 @@ use crate::{balancer, driver, leave, membership, splitter, suspension};
 
 /// A term in which this node leads a group.
 pub(crate) struct Leadership<'a> {
-    pub(crate) parts: &'a Arc<Parts>,
+    pub(crate) parts: &'a Arc<HostParts>,
     pub(crate) group: &'a Group,
     pub(crate) term: u64,
     /// Tells the shards that their activations are about to end.
@@ -40,9 +40,9 @@ pub(crate) struct QuorumLost;
 
 /// The shard tasks of a shared group, aborted on drop.
 #[derive(Default)]
-struct Tasks(FuturesUnordered<JoinHandle<()>>);
+struct SharedGroupTasks(FuturesUnordered<JoinHandle<()>>);
 
-impl Drop for Tasks {
+impl Drop for SharedGroupTasks {
     fn drop(&mut self) {
         self.0.iter().for_each(JoinHandle::abort);
     }
@@ -56,7 +56,7 @@ impl Leadership<'_> {
         quorum_lost: impl Future<Output = ()>,
     ) -> Result<(), QuorumLost> {
         let Self { parts, group, .. } = *self;
-        let (release, mut tasks) = (parts.router.roster().releases(), Tasks::default());
+        let (release, mut tasks) = (parts.router.roster().releases(), SharedGroupTasks::default());
         let reads = parts.quorum_reads.clone();
         let ledgers = if is_shared(group.id()) {
             let (log, writing) = SharedLog::open(RaftLedger::new(group.clone(), Some(reads)));
@@ -67,7 +67,11 @@ impl Leadership<'_> {
         } else {
             Ledgers::Dedicated(group.clone(), reads)
         };
-        self.set_led(Some(Led { ledgers: ledgers.clone(), release, inboxes: BTreeMap::new() }));
+        self.set_led(Some(LedGroup {
+            ledgers: ledgers.clone(),
+            release,
+            inboxes: BTreeMap::new(),
+        }));
         group.activate().await;
         let ended =
             self.hold(release, quorum_lost, pin!(self.run_shards(ledgers, &mut tasks))).await;
@@ -78,12 +82,12 @@ impl Leadership<'_> {
         ended
     }
 
-    fn set_led(&self, led: Option<Led>) {
+    fn set_led(&self, led: Option<LedGroup>) {
         self.parts.router.with_group(self.group.id(), |it| std::mem::replace(&mut it.led, led));
     }
 
     /// Runs the shard of a dedicated group, or a task for each shard that a shared one may have rows of.
-    async fn run_shards(&self, ledgers: Ledgers, tasks: &mut Tasks) {
+    async fn run_shards(&self, ledgers: Ledgers, tasks: &mut SharedGroupTasks) {
         let Self { parts, group, term, .. } = *self;
         let tenant = |shard| Tenant {
             parts: Arc::clone(parts),
@@ -151,7 +155,7 @@ impl Leadership<'_> {
         quorum_lost: impl Future<Output = ()>,
     ) -> Result<Option<Vec<Member>>, QuorumLost> {
         let Self { parts, group, term, .. } = *self;
-        let Parts { router, health, disk, .. } = &**parts;
+        let HostParts { router, health, disk, .. } = &**parts;
         let planned = async {
             let heirs = tokio::select! {
                 biased;
@@ -201,7 +205,7 @@ async fn keep_running(tenant: Tenant) {
 }
 
 /// Runs the cluster-wide tasks of the meta group's leader.
-async fn lead_cluster(parts: &Parts) {
+async fn lead_cluster(parts: &HostParts) {
     // Below the floor no shard runs, so none could be moved.
     parts.router.wait_for(|it| it.cluster.release >= Release::OLDEST.0).await;
     tokio::join!(

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use crate::detector::FailureDetector;
 use crate::membership;
 use crate::router::Router;
-use crate::wire::{Message, Reply, Sign};
+use crate::wire::{Message, NodeHeartbeat, Reply};
 
 /// Timeout for transferring all leaderships, once volatile entities are saved. The remaining groups hold elections, as
 /// after a crash.
@@ -41,10 +41,10 @@ const FAREWELL: Duration = Duration::from_millis(50);
 
 /// Signals the graceful shutdown of this node.
 #[derive(Debug, Default)]
-pub(crate) struct Leave(watch::Sender<Option<Leaving>>);
+pub(crate) struct Leave(watch::Sender<Option<ShutdownState>>);
 
 #[derive(Clone, Copy, Debug)]
-struct Leaving {
+struct ShutdownState {
     began_at: Moment,
     deadline: Moment,
 }
@@ -52,7 +52,7 @@ struct Leaving {
 impl Leave {
     /// Marks the node as leaving.
     fn begin(&self, now: Moment) {
-        self.0.send_replace(Some(Leaving { began_at: now, deadline: now + LEAVE_MAX }));
+        self.0.send_replace(Some(ShutdownState { began_at: now, deadline: now + LEAVE_MAX }));
     }
 
     /// Waits until the node is leaving.
@@ -148,8 +148,8 @@ async fn heirs(shards: &Router, group: &Group) -> Vec<Member> {
         let voters = voters.into_iter().filter(|_| status.leads);
         let asked = voters.map(|it| membership::sign_of_heir(shards, group, &status, it));
         let there: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
-        let of = |sign: Sign| there.iter().filter(move |it| it.0 == sign).map(|it| it.1);
-        let heirs: Vec<_> = of(Sign::Fit).chain(of(Sign::Unfit)).collect();
+        let of = |sign: NodeHeartbeat| there.iter().filter(move |it| it.0 == sign).map(|it| it.1);
+        let heirs: Vec<_> = of(NodeHeartbeat::Fit).chain(of(NodeHeartbeat::Unfit)).collect();
         if !heirs.is_empty() {
             return heirs;
         }
@@ -158,7 +158,7 @@ async fn heirs(shards: &Router, group: &Group) -> Vec<Member> {
 }
 
 /// Sends a liveness probe to a node.
-pub(crate) async fn sign_of(shards: &Router, node: NodeId, lane: Lane) -> Option<Sign> {
+pub(crate) async fn sign_of(shards: &Router, node: NodeId, lane: Lane) -> Option<NodeHeartbeat> {
     let probe = Message::Probe.encode();
     let limit = probe::knob!(HeirPatience, ALIVE) + shards.round_trip(node);
     let asked = shards.peers().ask(node, lane, limit, Topic::Node, &probe).await;
@@ -170,7 +170,7 @@ pub(crate) async fn sign_of(shards: &Router, node: NodeId, lane: Lane) -> Option
 
 /// Whether a node is up, and not shutting down.
 pub(crate) async fn stays(shards: &Router, node: NodeId, lane: Lane) -> bool {
-    matches!(sign_of(shards, node, lane).await, Some(Sign::Fit | Sign::Unfit))
+    matches!(sign_of(shards, node, lane).await, Some(NodeHeartbeat::Fit | NodeHeartbeat::Unfit))
 }
 
 fn is_needed(shards: &Router) -> bool {
@@ -190,7 +190,7 @@ fn leaders(shards: &Router) -> BTreeMap<ShardId, NodeId> {
 async fn may_any_stay(shards: &Router, detector: &FailureDetector) -> bool {
     let may_stay = |node| async move {
         match sign_of(shards, node, Lane::CONTROL).await {
-            Some(sign) => matches!(sign, Sign::Fit | Sign::Unfit),
+            Some(sign) => matches!(sign, NodeHeartbeat::Fit | NodeHeartbeat::Unfit),
             None => !detector.is_down(node),
         }
     };

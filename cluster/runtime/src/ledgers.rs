@@ -6,7 +6,7 @@ use cluster::ledger::{Completion, Ledger};
 use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
 use entity::Time;
-use entity::transaction::State;
+use entity::transaction::RowSource;
 use fdb::{Fdb, FdbLedger};
 use raft::group::Group;
 use raft::ledger::RaftLedger;
@@ -30,7 +30,7 @@ pub(crate) struct OpenLedger {
     /// Notified when it may have a completion.
     pub(crate) news: Arc<Notify>,
     /// The committed rows, unless they are those of the group.
-    pub(crate) rows: Option<Arc<dyn State + Send + Sync>>,
+    pub(crate) rows: Option<Arc<dyn RowSource + Send + Sync>>,
 }
 
 impl Ledgers {

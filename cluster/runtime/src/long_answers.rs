@@ -12,7 +12,7 @@ use entity::limits::ANSWER_BYTES_MAX;
 use entity::registry::Outcome;
 use entity::{Time, data};
 use futures::{StreamExt, TryStreamExt, stream};
-use raft::peers::{NoAnswer, Question, Topic};
+use raft::peers::{NoAnswer, PeerRequest, Topic};
 use tasks::Shared;
 
 use crate::router::Router;
@@ -34,14 +34,14 @@ const PARTS_AT_ONCE: usize = 4;
 const PART_TIMEOUT: Duration = Duration::from_secs(2);
 const PART_ATTEMPTS: u32 = 3;
 
-const LANE: Lane = Lane::bulk(0);
+const ANSWER_PART_LANE: Lane = Lane::bulk(0);
 
-/// Buffered answers by [`Held::id`], and whether a part was requested recently.
+/// Buffered answers by [`LongAnswerHandle::id`], and whether a part was requested recently.
 pub(crate) type HeldAnswers = Shared<BTreeMap<u64, (Vec<Bytes>, bool)>>;
 
 /// Handle of answers that the leader buffers for pulling.
 #[data]
-pub struct Held {
+pub struct LongAnswerHandle {
     id: u64,
     /// The length of each outcome.
     lengths: Vec<u32>,
@@ -89,11 +89,11 @@ impl Router {
             }
             router.held_answers().with(|all| all.remove(&id));
         });
-        Reply::Held(answers, time, Held { id, lengths })
+        Reply::Held(answers, time, LongAnswerHandle { id, lengths })
     }
 
     /// Answers a [`Message::Part`]. What is not held any more is empty.
-    pub(crate) fn send_part(&self, part: AnswerPart, question: Option<Question>) {
+    pub(crate) fn send_part(&self, part: AnswerPart, question: Option<PeerRequest>) {
         let Some(question) = question else {
             return drop(self.held_answers().with(|all| all.remove(&part.id)));
         };
@@ -112,7 +112,7 @@ impl Router {
         &self,
         node: NodeId,
         mut answers: Vec<Answer>,
-        Held { id, lengths }: Held,
+        LongAnswerHandle { id, lengths }: LongAnswerHandle,
     ) -> Result<Vec<Answer>, NoAnswer> {
         let mut wanted = Vec::new();
         for (outcome, length) in (0..).zip(&lengths) {
@@ -130,7 +130,7 @@ impl Router {
             .try_collect::<()>()
             .await;
         let done = Message::Part(AnswerPart { id, outcome: 0, offset: 0 });
-        self.peers().notify(node, LANE, Topic::Node, &done.encode());
+        self.peers().notify(node, ANSWER_PART_LANE, Topic::Node, &done.encode());
         outcomes(&mut answers).zip(pulled).for_each(|(to, bytes)| *to = bytes.into());
         ended.map(|()| answers)
     }
@@ -138,7 +138,11 @@ impl Router {
     async fn pull_part(&self, node: NodeId, part: AnswerPart) -> Result<(u32, Bytes), NoAnswer> {
         let message = Message::Part(part).encode();
         for _ in 0..PART_ATTEMPTS {
-            match self.peers().ask(node, LANE, PART_TIMEOUT, Topic::Node, &message).await {
+            match self
+                .peers()
+                .ask(node, ANSWER_PART_LANE, PART_TIMEOUT, Topic::Node, &message)
+                .await
+            {
                 Ok(bytes) if !bytes.is_empty() => return Ok((part.outcome, bytes)),
                 Err(NoAnswer) if !self.is_down(node) => {}
                 Ok(_) | Err(NoAnswer) => break,

@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use wal::Write;
 
 use crate::calls::ask_directly;
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::meta::{self, MetaError};
 use crate::router::ATTEMPT_TIMEOUT;
 
@@ -23,18 +23,18 @@ use crate::router::ATTEMPT_TIMEOUT;
 ///
 /// When the meta group does not decide about a replica that has lost data, or the log has failed.
 pub(crate) async fn prepare(
-    parts: &Parts,
+    parts: &HostParts,
     group: GroupId,
     wanted: Member,
 ) -> Result<Option<Member>, String> {
     let owner = owner(parts, group)?;
-    if let Some(Owner::Former(before)) = owner
+    if let Some(LogOwner::Former(before)) = owner
         && wanted.life <= before.life
         && !probe::mutant!(RosterBelieved)
     {
         return again(parts, group).await;
     }
-    let held = owner.and_then(Owner::present);
+    let held = owner.and_then(LogOwner::present);
     let member = match (held, damage(parts, group, owner)) {
         (Some(held), None) if held.life >= wanted.life => return Ok(Some(held)),
         (Some(_) | None, None) => wanted,
@@ -61,7 +61,7 @@ pub(crate) async fn prepare(
 
 /// A member that has left never returns under the same id, since its votes are forgotten. If the roster still has the
 /// old id, it is stale or was written before the member left: then the node joins under a new one.
-async fn again(parts: &Parts, group: GroupId) -> Result<Option<Member>, String> {
+async fn again(parts: &HostParts, group: GroupId) -> Result<Option<Member>, String> {
     match begin(parts, group).await {
         Ok(member) => reset(parts, group, member).await.map(|()| Some(member)),
         Err(MetaError::Refused(LifeError::Unknown)) => Ok(None),
@@ -71,14 +71,14 @@ async fn again(parts: &Parts, group: GroupId) -> Result<Option<Member>, String> 
 
 /// Owner of a log, according to its label.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Owner {
+pub(crate) enum LogOwner {
     /// The log belongs to this member.
     Present(Member),
     /// This member has left, and its data is deleted.
     Former(Member),
 }
 
-impl Owner {
+impl LogOwner {
     /// Follows the member id in the label once the member has left.
     const LEFT: u8 = 1;
 
@@ -106,28 +106,29 @@ impl Owner {
 }
 
 /// The owner of a group's log; none if it has never had one.
-pub(crate) fn owner(parts: &Parts, group: GroupId) -> Result<Option<Owner>, String> {
+pub(crate) fn owner(parts: &HostParts, group: GroupId) -> Result<Option<LogOwner>, String> {
     let label = parts.appender.group(group).label();
-    let owner =
-        |label: Bytes| Owner::of(&label).ok_or("the label of the log names no member".to_owned());
+    let owner = |label: Bytes| {
+        LogOwner::of(&label).ok_or("the label of the log names no member".to_owned())
+    };
     label.map(owner).transpose()
 }
 
 /// Whether this node has remains of a group's replica. A replica that has left leaves none.
-pub(crate) fn is_left(parts: &Parts, group: GroupId) -> bool {
+pub(crate) fn is_left(parts: &HostParts, group: GroupId) -> bool {
     let is_damaged = parts.appender.group(group).damage().is_some();
-    is_damaged || !matches!(owner(parts, group), Ok(None | Some(Owner::Former(_))))
+    is_damaged || !matches!(owner(parts, group), Ok(None | Some(LogOwner::Former(_))))
 }
 
 /// Describes the data loss of a replica, if there is any.
-fn damage(parts: &Parts, group: GroupId, owner: Option<Owner>) -> Option<String> {
+fn damage(parts: &HostParts, group: GroupId, owner: Option<LogOwner>) -> Option<String> {
     let log = parts.appender.group(group);
     if let Some(what) = log.damage() {
         return Some(what);
     }
     match owner {
-        Some(Owner::Present(_)) => {}
-        Some(Owner::Former(_)) => return None,
+        Some(LogOwner::Present(_)) => {}
+        Some(LogOwner::Former(_)) => return None,
         // The rest of the log is broken: it does not show whether this replica is new.
         None => {
             let is_new = parts.new_groups.with(|it| it.iter().any(|it| it.contains(&group)));
@@ -149,7 +150,7 @@ fn damage(parts: &Parts, group: GroupId, owner: Option<Owner>) -> Option<String>
 }
 
 /// Finds out which groups a damaged log cannot have held. Their founders must keep their member ids, or they could never form.
-pub(crate) async fn find_new_groups(parts: &Parts) {
+pub(crate) async fn find_new_groups(parts: &HostParts) {
     let pause = || parts.router.peers().context().sleep(ATTEMPT_TIMEOUT);
     loop {
         let described = ask_directly(&parts.router, &MetaKey, &Describe {}).await;
@@ -168,7 +169,7 @@ pub(crate) async fn find_new_groups(parts: &Parts) {
 }
 
 /// Asks the meta group for a member id that was never used: the replica may have lost the one that it had.
-async fn begin(parts: &Parts, group: GroupId) -> Result<Member, MetaError<LifeError>> {
+async fn begin(parts: &HostParts, group: GroupId) -> Result<Member, MetaError<LifeError>> {
     let node = parts.router.peers().me();
     let begin = BeginLife { group, node };
     if probe::mutant!(MemberIdRepeated) {
@@ -178,7 +179,7 @@ async fn begin(parts: &Parts, group: GroupId) -> Result<Member, MetaError<LifeEr
 }
 
 /// Removes a damaged replica that is no longer assigned here, once its group has dropped it.
-async fn leave(parts: &Parts, group: GroupId) -> Result<Option<Member>, String> {
+async fn leave(parts: &HostParts, group: GroupId) -> Result<Option<Member>, String> {
     let me = parts.router.peers().me();
     let members = parts.router.members(group).await;
     if !members.is_some_and(|it| it.lack_all_of(me)) {
@@ -188,12 +189,16 @@ async fn leave(parts: &Parts, group: GroupId) -> Result<Option<Member>, String> 
 }
 
 /// Deletes the node's data of a group, and labels the log with another member id.
-async fn reset(parts: &Parts, group: GroupId, member: Member) -> Result<(), String> {
-    let label = Owner::Present(member).label();
+async fn reset(parts: &HostParts, group: GroupId, member: Member) -> Result<(), String> {
+    let label = LogOwner::Present(member).label();
     remove(parts, group, vec![(group, Write::Reset), (group, label)]).await
 }
 
-async fn remove(parts: &Parts, group: GroupId, writes: Vec<(u32, Write)>) -> Result<(), String> {
+async fn remove(
+    parts: &HostParts,
+    group: GroupId,
+    writes: Vec<(u32, Write)>,
+) -> Result<(), String> {
     let engine = parts.engine.clone();
     let removed = parts.offload.run(move || engine.remove(group)).await;
     removed.map_err(|it| it.to_string())?.map_err(|it| it.to_string())?;
@@ -208,9 +213,9 @@ async fn remove(parts: &Parts, group: GroupId, writes: Vec<(u32, Write)>) -> Res
 }
 
 /// Deletes the data of a group that the node has left. The label keeps the former member id.
-pub(crate) async fn forget(parts: &Parts, group: GroupId) -> Result<(), String> {
-    let member = owner(parts, group)?.map(|(Owner::Present(it) | Owner::Former(it))| it);
-    let label = member.map(|it| (group, Owner::Former(it).label()));
+pub(crate) async fn forget(parts: &HostParts, group: GroupId) -> Result<(), String> {
+    let member = owner(parts, group)?.map(|(LogOwner::Present(it) | LogOwner::Former(it))| it);
+    let label = member.map(|it| (group, LogOwner::Former(it).label()));
     let writes = [(group, Write::Reset)].into_iter().chain(label);
     remove(parts, group, writes.collect()).await
 }

@@ -14,7 +14,7 @@ use crate::disk::Disk;
 use crate::health::NodeHealth;
 use crate::leave;
 use crate::router::Router;
-use crate::wire::Sign;
+use crate::wire::NodeHeartbeat;
 
 /// Poll interval for the assignment.
 const PERIOD: Duration = Duration::from_millis(500);
@@ -243,13 +243,13 @@ pub(crate) fn is_fit(shards: &Router, health: &NodeHealth, disk: &Disk) -> bool 
 async fn first_member(shards: &Router, group: &Group, status: &Status) -> Option<Member> {
     let first = shards.roster().group_members(group.id()).into_iter().next()?;
     let (sign, heir) = sign_of_heir(shards, group, status, first).await?;
-    (sign == Sign::Fit).then_some(heir)
+    (sign == NodeHeartbeat::Fit).then_some(heir)
 }
 
 /// Any voter that can lead, whether the members are as they should be or not: those that stay come first.
 async fn fit_voter(shards: &Router, group: &Group, status: &Status) -> Option<Member> {
     for voter in voters(&shards.roster().group_members(group.id()), status) {
-        if let Some((Sign::Fit, heir)) = sign_of_heir(shards, group, status, voter).await {
+        if let Some((NodeHeartbeat::Fit, heir)) = sign_of_heir(shards, group, status, voter).await {
             return Some(heir);
         }
     }
@@ -269,7 +269,7 @@ pub(crate) async fn sign_of_heir(
     group: &Group,
     status: &Status,
     member: Member,
-) -> Option<(Sign, Member)> {
+) -> Option<(NodeHeartbeat, Member)> {
     if member == status.member || !is_close(status, member) {
         return None;
     }

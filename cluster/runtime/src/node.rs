@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::executor::{Input, Knobs, Monitor};
-use cluster::meta::{Member, Roster};
+use cluster::executor::{ExecutorInput, ExecutorLimits, Monitor};
+use cluster::meta::{ClusterMetadata, Member};
 use cluster::slots::{META, ShardId};
 use cluster::transport::{Lane, NodeId, Transport};
 use engine::Engine;
@@ -18,8 +18,8 @@ use entity::{Release, Time};
 use fdb::Fdb;
 use futures::future::join_all;
 use raft::group::Group;
-use raft::machine::{Changed, Watch};
-use raft::peers::{Incoming, Peers, Question, Topic};
+use raft::machine::{AppliedChange, ApplyCallback};
+use raft::peers::{Incoming, PeerRequest, Peers, Topic};
 use raft::quorum_reads::{self, QuorumReads};
 use raft::timing::Timing;
 use tasks::{Moment, NodeContext, Offload, Shared};
@@ -33,14 +33,14 @@ use crate::costs::Costs;
 use crate::disk::Disk;
 use crate::follow::follower::Follower;
 use crate::health::NodeHealth;
-use crate::host::{Host, Parts};
+use crate::host::{Host, HostParts};
 use crate::leave::Leave;
 use crate::mailboxes::{Delivery, Mailboxes};
 use crate::reads::ReplicaReader;
 use crate::report::NodeReport;
 use crate::router::{ATTEMPT_TIMEOUT, Router};
 use crate::rpc::Rpc;
-use crate::shard::Item;
+use crate::shard::ShardInput;
 use crate::supervisor::Supervisor;
 use crate::traffic::Counters;
 use crate::wire::{Message, Reply};
@@ -74,7 +74,7 @@ pub struct Setup {
     /// The registered kinds.
     pub registry: Arc<Registry>,
     /// Limits of the executors.
-    pub knobs: Knobs,
+    pub knobs: ExecutorLimits,
     /// Timeouts and log retention of the groups.
     pub timing: Timing,
     /// Silence after which a node's replicas are reassigned to other nodes.
@@ -85,7 +85,7 @@ pub struct Setup {
     /// Log size above which the node flushes its rows and purges the entries that they cover.
     pub log_bytes_max: u64,
     /// Called on every change of rows.
-    pub watch: Watch,
+    pub watch: ApplyCallback,
 }
 
 /// A running node. Clones share state.
@@ -115,7 +115,7 @@ impl Node {
         let (publish, roster) = watch::channel(Arc::new(first));
         let engine = Arc::clone(&setup.engine);
         let (notify, known) = (setup.watch, AtomicU64::new(0));
-        let watch = move |changed: &Changed<'_>| {
+        let watch = move |changed: &AppliedChange<'_>| {
             notify(changed);
             // A replica of the meta group that rejoins under a new id replays rosters older than the known one.
             if changed.group == META.0
@@ -133,7 +133,7 @@ impl Node {
             move |it| (!known.detector.is_down(it)).then(|| known.progress.round_trip(it));
         let quorum_reads = QuorumReads::new(peers.clone(), Box::new(distance));
         let shards = Router::new(peers, roster, seeds, Arc::clone(&health));
-        let host = Host::new(Parts {
+        let host = Host::new(HostParts {
             rpc: Rpc::new(shards.clone(), Arc::clone(&health)),
             replica_reader: ReplicaReader::default(),
             quorum_reads,
@@ -217,7 +217,7 @@ impl Node {
         (self.host.0.life, self.host.0.begun)
     }
 
-    pub(crate) fn parts(&self) -> &Parts {
+    pub(crate) fn parts(&self) -> &HostParts {
         &self.host.0
     }
 
@@ -380,11 +380,11 @@ impl Node {
                 router.peers().answer(question, &self.host.sign().encode());
             }
             (Ok(Message::Envelope(shard, envelope)), _) => {
-                router.take(from, shard, Input::Envelope(envelope));
+                router.take(from, shard, ExecutorInput::Envelope(envelope));
             }
             (Ok(Message::Acknowledged { to, by, incarnation, number }), _) => {
                 router.learn(by, Some(from));
-                router.take(from, to, Input::Acknowledged { incarnation, by, number });
+                router.take(from, to, ExecutorInput::Acknowledged { incarnation, by, number });
             }
             (Ok(Message::Watch(shard, watch)), Some(question)) => {
                 self.answer(question, async move { router.watch_here(shard, from, watch).await });
@@ -413,7 +413,7 @@ impl Node {
     }
 
     /// Sends the response to a request once it is ready.
-    fn answer(&self, question: Question, reply: impl Future<Output = Reply> + Send + 'static) {
+    fn answer(&self, question: PeerRequest, reply: impl Future<Output = Reply> + Send + 'static) {
         let peers = self.router().peers().clone();
         self.context.spawn(async move { peers.answer(question, &reply.await.encode()) });
     }
@@ -426,7 +426,10 @@ impl Node {
         let roster = self.router().roster();
         let shards: Vec<_> = roster.shards_of(roster.group_of(shard)).collect();
         for inbox in self.router().all_hosted().into_values().filter_map(|it| it.inbox) {
-            if shards.iter().any(|it| inbox.send(Item::Input(Input::Redirected(*it))).is_err()) {
+            if shards
+                .iter()
+                .any(|it| inbox.send(ShardInput::Input(ExecutorInput::Redirected(*it))).is_err())
+            {
                 tracing::debug!(
                     shard = shard.0,
                     "shard queue full; outbox resends when its timeout expires"
@@ -457,7 +460,7 @@ impl Node {
 pub(crate) const LATE: Duration = Duration::from_millis(300);
 
 /// The roster that the node starts with. Fails if the cluster's release is newer than this program.
-fn first_roster(engine: &dyn Engine) -> Result<Roster, String> {
+fn first_roster(engine: &dyn Engine) -> Result<ClusterMetadata, String> {
     // An unreadable roster counts as empty: this replica of the meta group is discarded, and the node hosts nothing
     // else until it has received a snapshot.
     let roster = read_roster(engine).unwrap_or_default();
@@ -473,11 +476,11 @@ fn first_roster(engine: &dyn Engine) -> Result<Roster, String> {
 }
 
 /// The roster, as far as it has been applied here; none if it cannot be read.
-fn read_roster(engine: &dyn Engine) -> Option<Roster> {
-    let (from, to) = Roster::rows();
-    let range = Range { from, to, order: Order::Up, limit: Roster::ROWS_MAX };
+fn read_roster(engine: &dyn Engine) -> Option<ClusterMetadata> {
+    let (from, to) = ClusterMetadata::rows();
+    let range = Range { from, to, order: Order::Up, limit: ClusterMetadata::ROWS_MAX };
     let rows = engine.scan(META.0, &range);
-    rows.map(Roster::read)
+    rows.map(ClusterMetadata::read)
         .inspect_err(|error| tracing::error!(%error, "reading the roster failed"))
         .ok()
 }

@@ -3,18 +3,18 @@
 use cluster::request::{Answer, Failure, Request, Verb};
 
 /// Requests to one shard, retried until each has a final outcome or the deadline passes.
-pub(crate) struct Open(Vec<Entry>);
+pub(crate) struct PendingRequests(Vec<PendingRequestEntry>);
 
-struct Entry {
+struct PendingRequestEntry {
     request: Request,
     answer: Option<Answer>,
     /// Whether an attempt may still have an effect, or has had one without an answer.
     in_doubt: bool,
 }
 
-impl Open {
+impl PendingRequests {
     pub(crate) fn new(requests: Vec<Request>) -> Self {
-        let entry = |request| Entry { request, answer: None, in_doubt: false };
+        let entry = |request| PendingRequestEntry { request, answer: None, in_doubt: false };
         Self(requests.into_iter().map(entry).collect())
     }
 
@@ -25,7 +25,7 @@ impl Open {
 
     /// Whether nothing is left to try.
     pub(crate) fn is_settled(&self) -> bool {
-        self.0.iter().all(Entry::is_settled)
+        self.0.iter().all(PendingRequestEntry::is_settled)
     }
 
     /// Records the answers to the unsettled requests that `is_asked` selects, in order. None if the outcome of the
@@ -45,11 +45,11 @@ impl Open {
     /// Returns the final answers, in order.
     pub(crate) fn end(self) -> Vec<Answer> {
         probe::sometimes!(TimeUp, !self.is_settled());
-        self.0.into_iter().map(Entry::end).collect()
+        self.0.into_iter().map(PendingRequestEntry::end).collect()
     }
 }
 
-impl Entry {
+impl PendingRequestEntry {
     fn answered(&mut self, answer: Answer) {
         self.in_doubt |= answer == Answer::Failure(Failure::Unknown);
         self.answer = Some(answer);
@@ -123,7 +123,7 @@ mod tests {
     }
 
     fn end(attempts: Vec<Option<Failure>>) -> (bool, Answer) {
-        let mut open = Open::new(vec![command()]);
+        let mut open = PendingRequests::new(vec![command()]);
         for attempt in attempts {
             assert!(!open.is_settled(), "another attempt makes no sense");
             open.answered(|_| true, attempt.map(|it| vec![Answer::Failure(it)]));
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn an_outcome_settles_it() {
-        let mut open = Open::new(vec![command(), command()]);
+        let mut open = PendingRequests::new(vec![command(), command()]);
         open.answered(|_| true, None);
         let done = Answer::Outcome(Outcome::Reply(Bytes::new()));
         open.answered(|_| true, Some(vec![done.clone(), Answer::Failure(Failure::Moved)]));

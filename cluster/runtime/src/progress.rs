@@ -12,8 +12,8 @@ use raft::peers::Topic;
 use tasks::{Moment, Shared};
 use wal::Appender;
 
-use crate::host::Parts;
-use crate::skew::{self, Reading};
+use crate::host::HostParts;
+use crate::skew::{self, ClockReading};
 use crate::wire::{Message, Reply};
 
 /// Poll interval for progress, and the timeout for the answers of other nodes.
@@ -27,13 +27,13 @@ const DISK_STALL_MAX: Duration = Duration::from_secs(10);
 
 /// Tracks the progress of each replica, and the responsiveness of each node.
 #[derive(Debug, Default)]
-pub(crate) struct Progress {
-    steps: Shared<BTreeMap<GroupId, Step>>,
-    asked: Shared<BTreeMap<NodeId, Asked>>,
+pub(crate) struct ProgressMonitor {
+    steps: Shared<BTreeMap<GroupId, ReplicaProgress>>,
+    asked: Shared<BTreeMap<NodeId, NodeProbeState>>,
 }
 
 #[derive(Debug, Default)]
-struct Asked {
+struct NodeProbeState {
     /// When the last answered probe was sent.
     answered: Option<Moment>,
     /// Unanswered probes since then. Counted rather than timed: time also passes while this node is
@@ -43,12 +43,12 @@ struct Asked {
 }
 
 #[derive(Debug)]
-struct Step {
+struct ReplicaProgress {
     applied: u64,
     since: Moment,
 }
 
-impl Progress {
+impl ProgressMonitor {
     /// For how long a replica has had entries to sync or apply, and has made no progress.
     pub(crate) fn still(&self, group: GroupId, now: Moment) -> Duration {
         let since = self.steps.with(|steps| steps.get(&group).map(|it| it.since));
@@ -71,8 +71,9 @@ impl Progress {
 
     /// The nodes that have not answered for `duration`, even if their own messages arrive.
     pub(crate) fn unresponsive(&self, duration: Duration) -> BTreeSet<NodeId> {
-        let is_unresponsive =
-            |(node, it): (&NodeId, &Asked)| (PERIOD * it.unanswered > duration).then_some(*node);
+        let is_unresponsive = |(node, it): (&NodeId, &NodeProbeState)| {
+            (PERIOD * it.unanswered > duration).then_some(*node)
+        };
         self.asked.with(|asked| asked.iter().filter_map(is_unresponsive).collect())
     }
 
@@ -95,9 +96,9 @@ impl Progress {
                 // It falls at once and rises slowly: one late answer says little about the distance.
                 let rise = took.saturating_sub(it.round_trip) / 8;
                 let round_trip = it.answered.map_or(took, |_| took.min(it.round_trip + rise));
-                Asked { answered: Some(asked), unanswered: 0, round_trip }
+                NodeProbeState { answered: Some(asked), unanswered: 0, round_trip }
             } else {
-                Asked { unanswered: it.unanswered.saturating_add(1), ..*it }
+                NodeProbeState { unanswered: it.unanswered.saturating_add(1), ..*it }
             };
         });
     }
@@ -105,9 +106,9 @@ impl Progress {
     /// Records a replica's applied index and the end of its log.
     fn seen(&self, group: GroupId, applied: u64, last: u64, now: Moment) {
         self.steps.with(|steps| {
-            let step = steps.entry(group).or_insert(Step { applied, since: now });
+            let step = steps.entry(group).or_insert(ReplicaProgress { applied, since: now });
             if applied != step.applied || applied >= last {
-                *step = Step { applied, since: now };
+                *step = ReplicaProgress { applied, since: now };
             }
         });
     }
@@ -123,8 +124,8 @@ pub(crate) fn settled_index(log: &Appender, status: &Status) -> u64 {
 }
 
 /// Watches the disk and the progress of every replica, as long as the node lives.
-pub(crate) async fn watch_storage(parts: &Parts) {
-    let Parts { router, appender, disk, health, .. } = parts;
+pub(crate) async fn watch_storage(parts: &HostParts) {
+    let HostParts { router, appender, disk, health, .. } = parts;
     let context = router.peers().context();
     // Counted rather than timed: time also passes while this node is suspended.
     let (mut oldest, mut polls) = (None, 0_u32);
@@ -148,7 +149,7 @@ pub(crate) async fn watch_storage(parts: &Parts) {
 }
 
 /// Probes every node periodically, as long as this one lives.
-pub(crate) async fn watch(parts: &Parts) {
+pub(crate) async fn watch(parts: &HostParts) {
     let router = &parts.router;
     let context = router.peers().context().clone();
     loop {
@@ -164,8 +165,8 @@ pub(crate) async fn watch(parts: &Parts) {
     }
 }
 
-async fn ask(parts: &Parts, node: NodeId, node_count: usize) {
-    let Parts { router, health, clock, .. } = parts;
+async fn ask(parts: &HostParts, node: NodeId, node_count: usize) {
+    let HostParts { router, health, clock, .. } = parts;
     if node == router.peers().me() {
         return;
     }
@@ -175,19 +176,19 @@ async fn ask(parts: &Parts, node: NodeId, node_count: usize) {
     let answer = answer.map(|it| Reply::decode(&it));
     health.progress.record(node, asked, answer.is_ok().then(|| context.now() - asked));
     let Ok(Ok(Reply::Here(_, theirs))) = answer else { return };
-    health.skew.record(clock, node, Reading::new(theirs, asked, context.now()), node_count);
+    health.skew.record(clock, node, ClockReading::new(theirs, asked, context.now()), node_count);
 }
 
 #[cfg(test)]
 mod tests {
-    use tasks::{Drift, NodeContext};
+    use tasks::{ClockDrift, NodeContext};
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn a_node_that_does_not_answer_is_unresponsive() {
         let (context, progress, node) =
-            (NodeContext::new(1, Drift::default()), Progress::default(), NodeId(2));
+            (NodeContext::new(1, ClockDrift::default()), ProgressMonitor::default(), NodeId(2));
         let second = Duration::from_secs(1);
         progress.record(node, context.now(), Some(PERIOD));
         context.sleep(Duration::from_hours(1)).await;
@@ -207,7 +208,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_what_could_be_applied_and_is_not_stands_still() {
         let (context, progress, group) =
-            (NodeContext::new(1, Drift::default()), Progress::default(), 1);
+            (NodeContext::new(1, ClockDrift::default()), ProgressMonitor::default(), 1);
         let mut still = Vec::new();
         let second = Duration::from_secs(1);
         for (applied, last) in [(5, 5), (5, 5), (5, 6), (5, 7), (6, 7), (6, 7), (7, 7)] {

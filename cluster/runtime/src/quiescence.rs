@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::meta::{Member, Roster};
+use cluster::meta::{ClusterMetadata, Member};
 use cluster::sharing::GroupId;
 use cluster::slots::META;
 use cluster::transport::NodeId;
@@ -18,7 +18,7 @@ use futures::future::join_all;
 use raft::group::{Group, Status};
 use tokio::time::timeout;
 
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::membership::is_fit;
 
 const SERVICE: &str = "groups.idle";
@@ -56,7 +56,7 @@ impl Idle {
 }
 
 /// Quiesces the idle groups of this node, and answers other nodes, as long as it lives.
-pub(crate) async fn keep(parts: &Parts) {
+pub(crate) async fn keep(parts: &HostParts) {
     let announcing = async {
         let mut before = BTreeSet::new();
         loop {
@@ -69,7 +69,7 @@ pub(crate) async fn keep(parts: &Parts) {
 
 /// Quiesces the groups whose state is unchanged since `before`, and no others. Returns the candidates for the next
 /// round.
-async fn announce(parts: &Parts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> {
+async fn announce(parts: &HostParts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     let may_rest = is_fit(&parts.router, &parts.health, &parts.disk);
     let context = parts.router.peers().context();
@@ -114,7 +114,7 @@ async fn announce(parts: &Parts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> {
 }
 
 /// The state of a group that this node leads, if its leader has nothing to do about it.
-fn settled_state(parts: &Parts, roster: &Roster, group: &Group) -> Option<Idle> {
+fn settled_state(parts: &HostParts, roster: &ClusterMetadata, group: &Group) -> Option<Idle> {
     if group.id() == META.0 || !group.believes_to_lead() || parts.row_damage(group.id()).is_some() {
         return None;
     }
@@ -128,7 +128,7 @@ fn settled_state(parts: &Parts, roster: &Roster, group: &Group) -> Option<Idle> 
 }
 
 /// Quiesces the followers whose state matches their leader's.
-fn agree(parts: &Parts, body: &Bytes) -> Vec<u8> {
+fn agree(parts: &HostParts, body: &Bytes) -> Vec<u8> {
     let mut list = IdleGroups::decode(body).unwrap_or_default();
     list.0.retain(|idle| {
         let group = parts.router.group(idle.group);

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster::meta::backups::RestoreStage;
-use cluster::meta::{Member, Roster};
+use cluster::meta::{ClusterMetadata, Member};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
@@ -19,7 +19,7 @@ use raft::group::Group;
 use tasks::Shared;
 use tokio::time::timeout;
 
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::node::Node;
 
 /// Interval between the checks of a node whose replicas are all ready.
@@ -70,11 +70,11 @@ pub enum NotReady {
 
 /// What the checks of a node have found.
 #[derive(Debug, Default)]
-pub(crate) struct Readiness(Shared<State>);
+pub(crate) struct Readiness(Shared<ReadinessState>);
 
 #[derive(Debug, Default)]
-struct State {
-    phase: Phase,
+struct ReadinessState {
+    phase: ReadinessPhase,
     /// The replicas that are current.
     current: BTreeMap<GroupId, Member>,
     /// For each group that is assigned to this node: the last of its members that has been a current voter.
@@ -86,7 +86,7 @@ struct State {
 
 /// Decides in which groups the node has to vote.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-enum Phase {
+enum ReadinessPhase {
     /// It is new, or was drained: in all that placement is going to give it.
     Joining,
     /// It has not been ready since its start: in all that are assigned to it.
@@ -122,18 +122,18 @@ impl Node {
 impl Readiness {
     /// Notes that the node has started without any replica.
     pub(crate) fn start_empty(&self) {
-        self.0.with(|it| it.phase = Phase::Joining);
+        self.0.with(|it| it.phase = ReadinessPhase::Joining);
     }
 
     /// Notes whether a roster is that of a cluster which has yet to serve with its data.
-    pub(crate) fn observe(&self, roster: &Roster) {
+    pub(crate) fn observe(&self, roster: &ClusterMetadata) {
         let is_restoring = roster.restore != RestoreStage::Done;
         self.0.with(|it| it.has_old_data |= roster.is_below_floor() || is_restoring);
     }
 }
 
 /// Checks all replicas, as long as the node lives. They begin together, so their barriers share messages.
-pub(crate) async fn watch(parts: &Parts) {
+pub(crate) async fn watch(parts: &HostParts) {
     let context = parts.router.peers().context();
     loop {
         let period = if assess(parts).is_ok() { PERIOD } else { RETRY_PERIOD };
@@ -142,7 +142,7 @@ pub(crate) async fn watch(parts: &Parts) {
     }
 }
 
-async fn check(parts: &Parts, group: &Group) {
+async fn check(parts: &HostParts, group: &Group) {
     let (state, id, member) = (&parts.health.readiness.0, group.id(), group.member());
     let was_current = state.with(|it| it.current.get(&id) == Some(&member));
     let limit = group.context().true_time(if was_current { BEHIND_AFTER } else { CURRENT_WITHIN });
@@ -162,7 +162,7 @@ async fn check(parts: &Parts, group: &Group) {
 }
 
 /// Waits until this node's replica of a group has applied all that is committed. False if it stops before that.
-async fn pass_barrier(parts: &Parts, id: GroupId) -> bool {
+async fn pass_barrier(parts: &HostParts, id: GroupId) -> bool {
     while let Some(group) = parts.router.group(id) {
         if parts.router.roster().cluster.incarnation > 0
             && parts.quorum_reads.catch_up(&group, parts.clock.now()).await.is_some()
@@ -174,7 +174,7 @@ async fn pass_barrier(parts: &Parts, id: GroupId) -> bool {
     false
 }
 
-fn assess(parts: &Parts) -> Result<(), NotReady> {
+fn assess(parts: &HostParts) -> Result<(), NotReady> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     if roster.cluster.incarnation == 0 || !roster.nodes.contains_key(&me) {
         return Err(NotReady::NoCluster);
@@ -190,9 +190,10 @@ fn assess(parts: &Parts) -> Result<(), NotReady> {
     };
     parts.health.readiness.0.with(|state| {
         // A node may be restarted before it has finished joining.
-        if is_drained || state.phase == Phase::Starting && (assigned.is_empty() || lacks_replicas())
+        if is_drained
+            || state.phase == ReadinessPhase::Starting && (assigned.is_empty() || lacks_replicas())
         {
-            state.phase = Phase::Joining;
+            state.phase = ReadinessPhase::Joining;
         }
         if parts.disk.is_stalled() {
             return Err(NotReady::DiskStalled);
@@ -201,7 +202,7 @@ fn assess(parts: &Parts) -> Result<(), NotReady> {
         let required = state.required_votes(parts, &roster, &assigned);
         // Every node follows the meta group. A replica that is being moved away may vote until its successor does.
         let running = parts.router.groups().into_iter().map(|it| it.id());
-        let running = running.filter(|_| state.phase != Phase::Serving);
+        let running = running.filter(|_| state.phase != ReadinessPhase::Serving);
         let groups: BTreeSet<_> = required.iter().copied().chain(running).chain([META.0]).collect();
         state.current.retain(|group, _| parts.router.group(*group).is_some());
         let mut unready: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -227,23 +228,23 @@ fn assess(parts: &Parts) -> Result<(), NotReady> {
             return Err(NotReady::Replacing(node));
         }
         if !is_drained {
-            state.phase = Phase::Serving;
+            state.phase = ReadinessPhase::Serving;
         }
         Ok(())
     })
 }
 
-impl State {
+impl ReadinessState {
     /// The groups in which this node has to vote.
     fn required_votes(
         &self,
-        parts: &Parts,
-        roster: &Roster,
+        parts: &HostParts,
+        roster: &ClusterMetadata,
         assigned: &BTreeMap<GroupId, Member>,
     ) -> BTreeSet<GroupId> {
         let (me, assigned) = (parts.router.peers().me(), assigned.keys().copied());
         match self.phase {
-            Phase::Joining => {
+            ReadinessPhase::Joining => {
                 // It may have come to take over from a node that is down.
                 let down =
                     roster.nodes.keys().copied().filter(|it| parts.router.is_down(*it)).collect();
@@ -251,15 +252,15 @@ impl State {
                 let placed = placement.filter(|it| it.1.contains(&me));
                 placed.map(|it| it.0).chain(assigned).collect()
             }
-            Phase::Starting => assigned.collect(),
-            Phase::Serving => self.voted.keys().copied().collect(),
+            ReadinessPhase::Starting => assigned.collect(),
+            ReadinessPhase::Serving => self.voted.keys().copied().collect(),
         }
     }
 }
 
 /// This node's member of a group, if it is current. One that has lost its quorum has to pass a barrier again.
 fn current_member(
-    parts: &Parts,
+    parts: &HostParts,
     group: GroupId,
     current: &mut BTreeMap<GroupId, Member>,
 ) -> Result<Member, Unready> {
@@ -280,7 +281,7 @@ fn current_member(
 }
 
 /// An earlier node with the name of this one. It is retired once all groups have their new voters.
-fn predecessor(roster: &Roster, me: NodeId) -> Option<NodeId> {
+fn predecessor(roster: &ClusterMetadata, me: NodeId) -> Option<NodeId> {
     let name = &roster.nodes.get(&me)?.name;
     roster.nodes.range(..me).find(|(_, it)| it.name == *name).map(|(node, _)| *node)
 }

@@ -13,15 +13,15 @@ use cluster::slots::{META, ShardId};
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use raft::group::{Group, Setup};
-use raft::peers::{Peers, Question};
-use raft::storage::Storage;
+use raft::group::{Group, GroupSetup};
+use raft::peers::{PeerRequest, Peers};
+use raft::storage::GroupLogStorage;
 use tokio::sync::mpsc;
 
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::hosted::HostedGroup;
 use crate::leadership::{Leadership, QuorumLost};
-use crate::member_id::{self, Owner};
+use crate::member_id::{self, LogOwner};
 use crate::router::Router;
 
 /// Most queued Raft requests from other members. More are dropped, as a network might.
@@ -35,14 +35,14 @@ pub(crate) const LIFE_PAUSE: Duration = Duration::from_millis(20);
 
 /// A member of a group that runs on this node.
 struct Replica<'a> {
-    parts: &'a Arc<Parts>,
+    parts: &'a Arc<HostParts>,
     id: GroupId,
     group: &'a Group,
 }
 
 /// Why a member has stopped without a failure.
 #[derive(Eq, PartialEq)]
-enum Exit {
+enum ReplicaExit {
     /// The node has no part in the group any more.
     Left,
     /// It led without a quorum. A leader steps down by starting again, as a follower.
@@ -55,32 +55,32 @@ enum Exit {
 /// # Errors
 ///
 /// Why this node cannot take part, or not under the same member id.
-pub(crate) async fn host(parts: &Arc<Parts>, id: GroupId) -> Result<(), String> {
+pub(crate) async fn host(parts: &Arc<HostParts>, id: GroupId) -> Result<(), String> {
     // Not left to the supervisor, which would count the outage of other nodes as a failure of this task.
-    while run_member(parts, id).await? == Exit::SteppedDown {
+    while run_member(parts, id).await? == ReplicaExit::SteppedDown {
         tracing::warn!(group = id, "leader lost contact with its quorum; stepped down");
     }
     Ok(())
 }
 
 /// Runs this node's member of the group, from its start until it has stopped.
-async fn run_member(parts: &Arc<Parts>, id: GroupId) -> Result<Exit, String> {
+async fn run_member(parts: &Arc<HostParts>, id: GroupId) -> Result<ReplicaExit, String> {
     if let Some(before) = parts.router.unhost(id) {
         before.stop().await;
     }
-    let held = member_id::owner(parts, id)?.and_then(Owner::present);
+    let held = member_id::owner(parts, id)?.and_then(LogOwner::present);
     let Some(member) =
         wanted(parts, id).or(held).filter(|_| !parts.router.roster().is_dissolved(id))
     else {
         // The group is gone, or there are rows without a log: the replica was forgotten halfway.
-        return member_id::forget(parts, id).await.map(|()| Exit::Left);
+        return member_id::forget(parts, id).await.map(|()| ReplicaExit::Left);
     };
     let Some(member) = member_id::prepare(parts, id, member).await? else {
-        return Ok(Exit::Left);
+        return Ok(ReplicaExit::Left);
     };
     let group = join(parts, id, member).await?;
     tracing::debug!(group = id, ?member, "starting replica");
-    let hosting = Hosting { router: parts.router.clone(), id };
+    let hosting = HostingGuard { router: parts.router.clone(), id };
     let ended = Replica { parts, id, group: &group }.attend().await;
     drop(hosting);
     // Waits for the stop: a late write of this member would end up in the log of the next one.
@@ -88,7 +88,7 @@ async fn run_member(parts: &Arc<Parts>, id: GroupId) -> Result<Exit, String> {
         group.stop().await;
     }
     let exit = ended?;
-    if exit == Exit::Left {
+    if exit == ReplicaExit::Left {
         probe::sometimes!(CopyGone);
         member_id::forget(parts, id).await?;
     }
@@ -96,7 +96,7 @@ async fn run_member(parts: &Arc<Parts>, id: GroupId) -> Result<Exit, String> {
 }
 
 /// The member id under which this node is in a group: from the roster, or from local remains.
-fn wanted(parts: &Parts, id: GroupId) -> Option<Member> {
+fn wanted(parts: &HostParts, id: GroupId) -> Option<Member> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     if id == META.0 {
         let known = roster.nodes.contains_key(&me).then(|| roster.follower(me));
@@ -107,13 +107,13 @@ fn wanted(parts: &Parts, id: GroupId) -> Option<Member> {
 }
 
 /// Starts the member, once the one before it has ended.
-async fn join(parts: &Parts, id: GroupId, member: Member) -> Result<Group, String> {
+async fn join(parts: &HostParts, id: GroupId, member: Member) -> Result<Group, String> {
     let rosters = parts.router.rosters();
-    let setup = Setup {
+    let setup = GroupSetup {
         group: id,
         member,
         peers: parts.router.peers().clone(),
-        storage: Storage::new(id, parts.appender.group(id), parts.appender.clone()),
+        storage: GroupLogStorage::new(id, parts.appender.group(id), parts.appender.clone()),
         engine: parts.engine.clone(),
         offload: parts.offload.clone(),
         timing: parts.timing,
@@ -132,7 +132,7 @@ async fn join(parts: &Parts, id: GroupId, member: Member) -> Result<Group, Strin
 
 impl Replica<'_> {
     /// Takes part until the node has left the group, or has to step down.
-    async fn attend(&self) -> Result<Exit, String> {
+    async fn attend(&self) -> Result<ReplicaExit, String> {
         let Self { parts, id, group } = *self;
         let mut changes = group.changes();
         let mut roster = parts.router.rosters();
@@ -152,7 +152,7 @@ impl Replica<'_> {
                 return Err("replica is replaced under a new member id".to_owned());
             }
             if self.has_left().await {
-                return Ok(Exit::Left);
+                return Ok(ReplicaExit::Left);
             }
             if changes.have_ended() {
                 return Err("replication stopped".to_owned());
@@ -161,7 +161,7 @@ impl Replica<'_> {
                 probe::sometimes!(JointInherited, group.status().is_changing);
                 let leadership = Leadership { parts, group, term, is_winding_down: Arc::default() };
                 if let Err(QuorumLost) = leadership.run(&mut quorum_lost).await {
-                    return Ok(Exit::SteppedDown);
+                    return Ok(ReplicaExit::SteppedDown);
                 }
                 probe::sometimes!(MoveInterrupted, group.status().is_changing);
                 group.context().sleep(probe::knob!(LifePause, LIFE_PAUSE)).await;
@@ -235,8 +235,8 @@ impl Replica<'_> {
 }
 
 /// Handles the Raft requests of other members concurrently, starting each in the order of arrival.
-async fn answer(group: Group, peers: Peers, mut questions: mpsc::Receiver<(Question, Bytes)>) {
-    let mut under_way: FuturesUnordered<BoxFuture<'static, (Question, Bytes)>> =
+async fn answer(group: Group, peers: Peers, mut questions: mpsc::Receiver<(PeerRequest, Bytes)>) {
+    let mut under_way: FuturesUnordered<BoxFuture<'static, (PeerRequest, Bytes)>> =
         FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -252,12 +252,12 @@ async fn answer(group: Group, peers: Peers, mut questions: mpsc::Receiver<(Quest
 }
 
 /// On drop, unregisters a group from the router and stops its member.
-struct Hosting {
+struct HostingGuard {
     router: Router,
     id: GroupId,
 }
 
-impl Drop for Hosting {
+impl Drop for HostingGuard {
     fn drop(&mut self) {
         if let Some(group) = self.router.unhost(self.id) {
             let context = group.context().clone();

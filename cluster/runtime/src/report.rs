@@ -1,13 +1,13 @@
 //! Status reports of a node and its replicas, for operators.
 
-use cluster::executor::Status as Executing;
+use cluster::executor::ExecutorStatus as Executing;
 use cluster::slots::ShardId;
 use entity::{Id, data};
 use raft::group::Status as Replicating;
 
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::progress::settled_index;
-use crate::router::Hosted;
+use crate::router::HostedShard;
 use crate::traffic::Traffic;
 
 /// How a node is doing.
@@ -133,7 +133,7 @@ pub struct BlobCopies {
 }
 
 /// The copies that a node holds.
-pub(crate) async fn copies(parts: &Parts) -> Vec<CopyReport> {
+pub(crate) async fn copies(parts: &HostParts) -> Vec<CopyReport> {
     let mut all = Vec::new();
     for (shard, hosted) in parts.router.all_hosted() {
         if let Some(group) = &hosted.group {
@@ -143,7 +143,12 @@ pub(crate) async fn copies(parts: &Parts) -> Vec<CopyReport> {
     all
 }
 
-async fn copy(parts: &Parts, shard: ShardId, hosted: &Hosted, status: &Replicating) -> CopyReport {
+async fn copy(
+    parts: &HostParts,
+    shard: ShardId,
+    hosted: &HostedShard,
+    status: &Replicating,
+) -> CopyReport {
     let (progress, now) = (&parts.health.progress, parts.router.peers().context().now());
     let still = progress.still(status.group, now);
     let lag = status.last.saturating_sub(settled_index(&parts.appender, status));

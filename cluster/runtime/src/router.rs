@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::executor::Input;
-use cluster::meta::Roster;
+use cluster::executor::ExecutorInput;
+use cluster::meta::ClusterMetadata;
 use cluster::request::{Answer, Failure, Request};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
@@ -20,14 +20,14 @@ use tokio::sync::{oneshot, watch};
 use crate::detector::SILENCE_MAX;
 use crate::follow::message::{Frame, Watch, Watched};
 use crate::health::NodeHealth;
-pub use crate::hosted::Hosted;
 use crate::hosted::HostedGroup;
-use crate::leaders::Leaders;
+pub use crate::hosted::HostedShard;
+use crate::leaders::LeaderCache;
 use crate::long_answers::HeldAnswers;
-use crate::open::Open;
+use crate::open::PendingRequests;
 use crate::pause;
 use crate::reads::Reads;
-use crate::shard::{Inbox, Item};
+use crate::shard::{ShardInbox, ShardInput};
 use crate::tracer::Tracer;
 use crate::wire::{Members, Message, Reply};
 
@@ -43,15 +43,15 @@ pub(crate) const LANE: Lane = Lane::usual(1 << 31);
 
 /// Routes requests and messages to the leader of any shard. Clones share state.
 #[derive(Clone)]
-pub struct Router(Arc<Inner>);
+pub struct Router(Arc<RouterInner>);
 
-struct Inner {
+struct RouterInner {
     peers: Peers,
-    roster: watch::Receiver<Arc<Roster>>,
+    roster: watch::Receiver<Arc<ClusterMetadata>>,
     /// Nodes to ask for the meta group while this node has no roster.
     seeds: Vec<NodeId>,
     hosted: Shared<BTreeMap<GroupId, HostedGroup>>,
-    leaders: Leaders,
+    leaders: LeaderCache,
     health: Arc<NodeHealth>,
     /// Messages handed to shards whose leader was unknown.
     guesses: Shared<u32>,
@@ -60,8 +60,8 @@ struct Inner {
 }
 
 #[derive(Debug)]
-pub(crate) enum Target {
-    Here(Inbox),
+pub(crate) enum RouteTarget {
+    Here(ShardInbox),
     There(NodeId),
     Nowhere,
 }
@@ -70,13 +70,13 @@ impl Router {
     /// `seeds` are asked for the meta group while the roster is empty. Nodes that `health` counts as down are skipped.
     pub(crate) fn new(
         peers: Peers,
-        roster: watch::Receiver<Arc<Roster>>,
+        roster: watch::Receiver<Arc<ClusterMetadata>>,
         seeds: Vec<NodeId>,
         health: Arc<NodeHealth>,
     ) -> Self {
         let (hosted, guesses, held) = Default::default();
-        let (leaders, tracer) = (Leaders::default(), Arc::default());
-        Self(Arc::new(Inner {
+        let (leaders, tracer) = (LeaderCache::default(), Arc::default());
+        Self(Arc::new(RouterInner {
             peers,
             roster,
             seeds,
@@ -90,7 +90,7 @@ impl Router {
     }
 
     /// The nodes and shards as this node knows them.
-    pub fn roster(&self) -> Arc<Roster> {
+    pub fn roster(&self) -> Arc<ClusterMetadata> {
         self.0.roster.borrow().clone()
     }
 
@@ -100,7 +100,7 @@ impl Router {
     }
 
     /// Subscribes to changes of the roster.
-    pub fn rosters(&self) -> watch::Receiver<Arc<Roster>> {
+    pub fn rosters(&self) -> watch::Receiver<Arc<ClusterMetadata>> {
         self.0.roster.clone()
     }
 
@@ -159,7 +159,7 @@ impl Router {
     }
 
     /// Waits until something is true of the roster.
-    pub(crate) async fn wait_for(&self, is_true: impl Fn(&Roster) -> bool) {
+    pub(crate) async fn wait_for(&self, is_true: impl Fn(&ClusterMetadata) -> bool) {
         if self.rosters().wait_for(|it| is_true(it)).await.is_err() {
             // The node has ended.
             std::future::pending::<()>().await;
@@ -196,7 +196,7 @@ impl Router {
         wanted_until: Moment,
     ) -> Vec<Answer> {
         let (context, mut attempt) = (self.0.peers.context(), 0);
-        let mut open = Open::new(requests);
+        let mut open = PendingRequests::new(requests);
         loop {
             // During a split the parent is asked first, then the child.
             let roster = self.roster();
@@ -238,11 +238,12 @@ impl Router {
 
     /// Picks the node for an attempt: the cached leader, else the leader known to the local member. On every second
     /// attempt, or without either, it tries the members in turn. It skips nodes that count as down, unless all do.
-    pub(crate) fn target(&self, shard: ShardId, attempt: u32) -> Target {
+    pub(crate) fn target(&self, shard: ShardId, attempt: u32) -> RouteTarget {
         if let Some(inbox) = self.inbox(shard) {
-            return Target::Here(inbox);
+            return RouteTarget::Here(inbox);
         }
-        self.leader_of(self.group_of(shard), attempt).map_or(Target::Nowhere, Target::There)
+        self.leader_of(self.group_of(shard), attempt)
+            .map_or(RouteTarget::Nowhere, RouteTarget::There)
     }
 
     fn leader_of(&self, group: GroupId, attempt: u32) -> Option<NodeId> {
@@ -308,12 +309,12 @@ impl Router {
     ) -> Result<Option<Watched>, NoAnswer> {
         let (context, me) = (self.0.peers.context(), self.0.peers.me());
         let reply = match self.target(shard, self.guess()) {
-            Target::Here(_) => {
+            RouteTarget::Here(_) => {
                 let answer = self.watch_here(shard, me, watch);
                 let answer = tokio::time::timeout(context.true_time(ATTEMPT_TIMEOUT), answer);
                 answer.await.map_err(|_late| NoAnswer)?
             }
-            Target::There(node) => {
+            RouteTarget::There(node) => {
                 self.ask_leader(
                     self.group_of(shard),
                     node,
@@ -322,7 +323,7 @@ impl Router {
                 )
                 .await?
             }
-            Target::Nowhere => return Err(NoAnswer),
+            RouteTarget::Nowhere => return Err(NoAnswer),
         };
         if let Reply::Watched(watched) = reply { Ok(watched) } else { Err(NoAnswer) }
     }
@@ -332,7 +333,7 @@ impl Router {
         let hosted = self.hosted(shard).unwrap_or_default();
         if let Some(inbox) = hosted.inbox.filter(|_| !probe::buggify!(WatchUnanswered)) {
             let (sender, receiver) = oneshot::channel();
-            let is_sent = inbox.send(Item::Watch(from, watch, sender)).is_ok();
+            let is_sent = inbox.send(ShardInput::Watch(from, watch, sender)).is_ok();
             // An activation that ends without answering has not confirmed its leadership.
             if is_sent && let Ok(watched) = receiver.await {
                 return Reply::Watched(watched);
@@ -412,26 +413,26 @@ impl Router {
 
     /// Passes input to a shard, if its leader is found. There is no confirmation: senders resend what
     /// matters.
-    pub fn hand(&self, shard: ShardId, input: Input, message: impl FnOnce() -> Message) {
+    pub fn hand(&self, shard: ShardId, input: ExecutorInput, message: impl FnOnce() -> Message) {
         let target = self.target(shard, self.guess());
         tracing::trace!(shard = shard.0, ?target, ?input);
         match target {
-            Target::Here(inbox) => {
-                if inbox.send(Item::Input(input)).is_err() {
+            RouteTarget::Here(inbox) => {
+                if inbox.send(ShardInput::Input(input)).is_err() {
                     tracing::debug!(shard = shard.0, "shard queue full");
                 }
             }
-            Target::There(node) => {
+            RouteTarget::There(node) => {
                 let body = message().encode();
                 self.0.peers.notify(node, LANE, Topic::Node, &body);
             }
-            Target::Nowhere => {}
+            RouteTarget::Nowhere => {}
         }
     }
 
     /// Passes input `from` another node to a shard that this node leads. If it does not lead it,
     /// redirects the sender to the likely leader.
-    pub fn take(&self, from: NodeId, shard: ShardId, input: Input) {
+    pub fn take(&self, from: NodeId, shard: ShardId, input: ExecutorInput) {
         let hosted = self.hosted(shard).unwrap_or_default();
         tracing::trace!(shard = shard.0, from = from.0, is_here = hosted.inbox.is_some(), ?input);
         let Some(inbox) = hosted.inbox else {
@@ -439,7 +440,7 @@ impl Router {
             let body = Message::Elsewhere(shard, leader).encode();
             return self.0.peers.notify(from, LANE, Topic::Node, &body);
         };
-        if inbox.send(Item::Input(input)).is_err() {
+        if inbox.send(ShardInput::Input(input)).is_err() {
             tracing::debug!(shard = shard.0, "shard queue full");
         }
     }

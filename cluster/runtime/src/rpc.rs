@@ -32,10 +32,10 @@ const RUNNING_MAX: usize = 64;
 pub struct Rpc {
     router: Router,
     health: Arc<NodeHealth>,
-    services: Arc<Shared<BTreeMap<&'static [u8], mpsc::Sender<Call>>>>,
+    services: Arc<Shared<BTreeMap<&'static [u8], mpsc::Sender<RpcCall>>>>,
 }
 
-struct Call {
+struct RpcCall {
     body: Bytes,
     respond: Box<dyn FnOnce(Vec<u8>) + Send>,
 }
@@ -52,7 +52,7 @@ impl Rpc {
     {
         let (sender, mut calls) = mpsc::channel(WAITING_MAX);
         self.services.with(|all| all.insert(service.as_bytes(), sender));
-        let answer = |Call { body, respond }| {
+        let answer = |RpcCall { body, respond }| {
             let handled = handle(body);
             async move { respond(handled.await) }
         };
@@ -75,7 +75,7 @@ impl Rpc {
         if node == peers.me() {
             let (sender, response) = oneshot::channel();
             let respond = Box::new(move |response| drop(sender.send(response)));
-            self.start(service.as_bytes(), Call { body, respond })?;
+            self.start(service.as_bytes(), RpcCall { body, respond })?;
             let response = timeout(peers.context().true_time(limit), response).await;
             return response.ok().and_then(Result::ok).map(Bytes::from).ok_or(NoAnswer);
         }
@@ -154,14 +154,14 @@ impl Rpc {
         });
         let parts = body.split_first().and_then(|(it, rest)| rest.split_at_checked((*it).into()));
         let started = parts.ok_or(NoAnswer).and_then(|(service, rest)| {
-            self.start(service, Call { body: body.slice_ref(rest), respond })
+            self.start(service, RpcCall { body: body.slice_ref(rest), respond })
         });
         if started.is_err() {
             self.router.peers().answer(question, &[]);
         }
     }
 
-    fn start(&self, service: &[u8], call: Call) -> Result<(), NoAnswer> {
+    fn start(&self, service: &[u8], call: RpcCall) -> Result<(), NoAnswer> {
         let sender = self.services.with(|all| all.get(service).cloned()).ok_or(NoAnswer)?;
         sender.try_send(call).map_err(|_full| NoAnswer)
     }

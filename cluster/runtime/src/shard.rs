@@ -6,8 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cluster::executor::{Admission, Executor, Input, Monitor, Output, Setup, Status};
-use cluster::meta::Roster;
+use cluster::executor::{
+    Admission, Executor, ExecutorInput, ExecutorOutput, ExecutorSetup, ExecutorStatus, Monitor,
+};
+use cluster::meta::ClusterMetadata;
 use cluster::operator::Shards;
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
 use cluster::slots::ShardId;
@@ -47,13 +49,13 @@ const IDLE_SLEEP: Duration = Duration::from_secs(10);
 const OPENING_MAX: Duration = Duration::from_millis(100);
 
 /// Input of a shard.
-pub enum Item {
+pub enum ShardInput {
     /// A request, the handle for its answer, and the deadline for starting it.
     Request(Request, ReplyHandle, Moment),
     /// Input from another shard, or a change of subscriptions.
-    Input(Input),
+    Input(ExecutorInput),
     /// Requests the status of the executor.
-    Status(oneshot::Sender<Status>),
+    Status(oneshot::Sender<ExecutorStatus>),
     /// See [`Executor::suspend`] and [`Executor::saving_steps`].
     Suspend(oneshot::Sender<(bool, u64)>),
     /// A subscriber's poll. The response is none if the session is unknown.
@@ -62,30 +64,30 @@ pub enum Item {
 
 /// Sender of a leader shard's input queue. Clones share state.
 #[derive(Clone, Debug)]
-pub struct Inbox(mpsc::Sender<Item>);
+pub struct ShardInbox(mpsc::Sender<ShardInput>);
 
 /// Output of a shard.
-pub enum Said {
+pub enum ShardOutput {
     /// To another shard.
-    Output(Output),
+    Output(ExecutorOutput),
     /// To a subscribed node.
     Frame(NodeId, Frame),
 }
 
 /// Receives the output of a shard.
-pub type Outlet = Arc<dyn Fn(Said) + Send + Sync>;
+pub type OutputSink = Arc<dyn Fn(ShardOutput) + Send + Sync>;
 
 /// One activation of a shard on this node, with all that it needs to run.
-pub struct Life {
+pub struct ShardActivation {
     /// Parts of the executor.
-    pub setup: Setup,
+    pub setup: ExecutorSetup,
     /// The roster, for its splits and its pause.
-    pub rosters: watch::Receiver<Arc<Roster>>,
+    pub rosters: watch::Receiver<Arc<ClusterMetadata>>,
     pub group: Group,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
     /// Receives the shard's output.
-    pub outlet: Outlet,
+    pub outlet: OutputSink,
     pub disk: Arc<Disk>,
     /// Takes the shard's spans.
     pub tracer: Arc<Tracer>,
@@ -101,15 +103,15 @@ pub struct Life {
 
 /// Why an activation has ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum End {
+pub enum ActivationEnd {
     /// The node may have lost the shard.
     Lost,
     /// A split has changed the slots of the shard. The next activation can begin at once.
     Split,
 }
 
-impl Inbox {
-    pub fn new() -> (Self, mpsc::Receiver<Item>) {
+impl ShardInbox {
+    pub fn new() -> (Self, mpsc::Receiver<ShardInput>) {
         let (sender, receiver) = mpsc::channel(probe::knob!(InboxItems, INBOX_MAX));
         (Self(sender), receiver)
     }
@@ -118,7 +120,7 @@ impl Inbox {
     /// if it has ended.
     pub(crate) async fn suspend(&self) -> Option<(bool, u64)> {
         let (sender, receiver) = oneshot::channel();
-        self.0.send(Item::Suspend(sender)).await.ok()?;
+        self.0.send(ShardInput::Suspend(sender)).await.ok()?;
         receiver.await.ok()
     }
 
@@ -127,7 +129,7 @@ impl Inbox {
     /// # Errors
     ///
     /// `Overloaded` when too much is on its way, `Moved` when the shard has left this node.
-    pub fn send(&self, item: Item) -> Result<(), Failure> {
+    pub fn send(&self, item: ShardInput) -> Result<(), Failure> {
         if probe::buggify!(InboxRefuses) {
             return Err(refused(item, Failure::Overloaded));
         }
@@ -141,22 +143,22 @@ impl Inbox {
     }
 }
 
-impl PartialEq for Inbox {
+impl PartialEq for ShardInbox {
     fn eq(&self, other: &Self) -> bool {
         self.0.same_channel(&other.0)
     }
 }
 
 /// Refuses an item, which has had no effect.
-fn refused(item: Item, failure: Failure) -> Failure {
-    if let Item::Request(_, reply_handle, _) = item {
+fn refused(item: ShardInput, failure: Failure) -> Failure {
+    if let ShardInput::Request(_, reply_handle, _) = item {
         reply_handle.send(Answer::Failure(failure.clone()), Time::default());
     }
     failure
 }
 
 /// Refuses the queued inputs of a shard that has left this node. None of them has had an effect.
-pub(crate) fn reject_all(items: &mut mpsc::Receiver<Item>) {
+pub(crate) fn reject_all(items: &mut mpsc::Receiver<ShardInput>) {
     items.close();
     while let Ok(item) = items.try_recv() {
         refused(item, Failure::Moved);
@@ -164,10 +166,10 @@ pub(crate) fn reject_all(items: &mut mpsc::Receiver<Item>) {
 }
 
 /// Event loop of a running activation.
-struct Living {
-    life: Life,
+struct ShardEventLoop {
+    life: ShardActivation,
     executor: Executor,
-    waiting: Waiting,
+    waiting: PendingReplyHandles,
     audience: Subscribers,
     began: Moment,
     slew: Slew,
@@ -175,23 +177,27 @@ struct Living {
 
 /// Reply handles of unanswered requests.
 #[derive(Default)]
-struct Waiting {
+struct PendingReplyHandles {
     last: u64,
     reply_handles: BTreeMap<u64, ReplyHandle>,
-    watchers: BTreeMap<u64, Watcher>,
+    watchers: BTreeMap<u64, PositionsWaiter>,
 }
 
 /// A subscriber that waits for stream offsets.
-struct Watcher {
+struct PositionsWaiter {
     node: NodeId,
     session: u64,
     sender: oneshot::Sender<Option<Watched>>,
 }
 
-impl Life {
+impl ShardActivation {
     /// Runs the shard until this node loses it. Requests that wait then are answered: the shard has moved, or the
     /// outcome is unknown.
-    pub(crate) async fn live(self, open: OpenLedger, items: &mut mpsc::Receiver<Item>) -> End {
+    pub(crate) async fn live(
+        self,
+        open: OpenLedger,
+        items: &mut mpsc::Receiver<ShardInput>,
+    ) -> ActivationEnd {
         let OpenLedger { mut ledger, news, rows } = open;
         let mut rosters = self.rosters.clone();
         rosters.mark_changed();
@@ -212,7 +218,7 @@ impl Life {
             step: Stopwatch::start(),
         }));
         let (waiting, audience, slew) = Default::default();
-        let mut living = Living { life: self, executor, waiting, audience, began, slew };
+        let mut living = ShardEventLoop { life: self, executor, waiting, audience, began, slew };
         let opened = began + probe::knob!(OpeningPatience, OPENING_MAX);
         loop {
             if rosters.has_changed().unwrap_or(false) {
@@ -230,7 +236,11 @@ impl Life {
             living.trace(now);
             let is_over = living.say();
             if is_over || probe::buggify!(LifeEnds) {
-                return if living.executor.has_split() { End::Split } else { End::Lost };
+                return if living.executor.has_split() {
+                    ActivationEnd::Split
+                } else {
+                    ActivationEnd::Lost
+                };
             }
             if living.executor.has_work() && living.executor.is_serving() {
                 living.take_ready(items);
@@ -246,7 +256,7 @@ impl Life {
                 biased;
                 () = news.notified() => {}
                 item = items.recv(), if takes => {
-                    let Some(item) = item else { return End::Lost };
+                    let Some(item) = item else { return ActivationEnd::Lost };
                     living.executor.admit_only(living.life.admission());
                     living.update_time();
                     living.take(item);
@@ -270,12 +280,12 @@ impl Life {
     }
 }
 
-impl Living {
-    fn learn(&mut self, roster: &Roster) {
+impl ShardEventLoop {
+    fn learn(&mut self, roster: &ClusterMetadata) {
         self.executor.hold_wake_ups(roster.is_paused);
         if let Some(directory) = roster.directory() {
             let splitting = roster.splitting().map(|(parent, _)| parent);
-            self.executor.input(Input::Splits { directory, splitting });
+            self.executor.input(ExecutorInput::Splits { directory, splitting });
         }
     }
 
@@ -315,12 +325,12 @@ impl Living {
         let (mut is_over, now) = (false, self.life.group.context().now());
         while let Some(output) = self.executor.output() {
             match output {
-                Output::Answer { ticket, answer } => self.answer(ticket, answer),
-                Output::Ended => is_over = true,
-                Output::Published(publication) => self.audience.published(publication, now),
-                Output::Changed(mark) => self.audience.changed(mark, now),
-                Output::Envelope { .. } | Output::Acknowledge { .. } => {
-                    (self.life.outlet)(Said::Output(output));
+                ExecutorOutput::Answer { ticket, answer } => self.answer(ticket, answer),
+                ExecutorOutput::Ended => is_over = true,
+                ExecutorOutput::Published(publication) => self.audience.published(publication, now),
+                ExecutorOutput::Changed(mark) => self.audience.changed(mark, now),
+                ExecutorOutput::Envelope { .. } | ExecutorOutput::Acknowledge { .. } => {
+                    (self.life.outlet)(ShardOutput::Output(output));
                 }
             }
         }
@@ -329,12 +339,12 @@ impl Living {
             self.life.tracer.record(spans);
         }
         for (node, frame) in self.audience.leaving(now) {
-            (self.life.outlet)(Said::Frame(node, frame));
+            (self.life.outlet)(ShardOutput::Frame(node, frame));
         }
         is_over
     }
 
-    fn take_ready(&mut self, items: &mut mpsc::Receiver<Item>) {
+    fn take_ready(&mut self, items: &mut mpsc::Receiver<ShardInput>) {
         for _ in 0..probe::knob!(TurnItems, ITEMS_TURN) {
             if probe::buggify!(TurnEndsEarly) {
                 return;
@@ -344,22 +354,22 @@ impl Living {
         }
     }
 
-    fn take(&mut self, item: Item) {
+    fn take(&mut self, item: ShardInput) {
         match item {
-            Item::Request(request, reply_handle, begin_by) => {
+            ShardInput::Request(request, reply_handle, begin_by) => {
                 let ticket = self.waiting.ticket();
                 self.waiting.reply_handles.insert(ticket, reply_handle);
                 self.executor.request(ticket, request, begin_by - self.began);
             }
-            Item::Input(input) => self.executor.input(input),
-            Item::Status(sender) => {
+            ShardInput::Input(input) => self.executor.input(input),
+            ShardInput::Status(sender) => {
                 // The caller may have gone.
                 sender.send(self.executor.status()).ok();
             }
-            Item::Suspend(sender) => {
+            ShardInput::Suspend(sender) => {
                 sender.send((self.executor.suspend(), self.executor.saving_steps())).ok();
             }
-            Item::Watch(node, watch, sender) => self.watch(node, watch, sender),
+            ShardInput::Watch(node, watch, sender) => self.watch(node, watch, sender),
         }
     }
 
@@ -376,10 +386,10 @@ impl Living {
             self.executor.input(input);
         }
         let ticket = self.waiting.ticket();
-        let watcher = Watcher { node, session: watch.session, sender };
+        let watcher = PositionsWaiter { node, session: watch.session, sender };
         self.waiting.watchers.insert(ticket, watcher);
         let request = positions(self.life.setup.shard, watch.follow);
-        self.executor.input(Input::Request { ticket, request });
+        self.executor.input(ExecutorInput::Request { ticket, request });
     }
 
     fn answer(&mut self, ticket: u64, answer: Answer) {
@@ -394,7 +404,11 @@ impl Living {
     }
 
     /// Answers a subscriber's poll.
-    fn confirm(&mut self, Watcher { node, session, sender }: Watcher, answer: Answer) {
+    fn confirm(
+        &mut self,
+        PositionsWaiter { node, session, sender }: PositionsWaiter,
+        answer: Answer,
+    ) {
         let lasts = match answer {
             Answer::Outcome(Outcome::Reply(bytes)) => Lengths::decode(&bytes).ok(),
             Answer::Outcome(Outcome::Refusal(_)) | Answer::Failure(_) => None,
@@ -407,7 +421,7 @@ impl Living {
     }
 }
 
-impl Waiting {
+impl PendingReplyHandles {
     fn ticket(&mut self) -> u64 {
         self.last += 1;
         self.last

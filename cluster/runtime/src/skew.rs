@@ -13,7 +13,7 @@ use raft::group::Group;
 use tasks::{Moment, Shared};
 
 use crate::clock::{ClusterClock, OFFSET_MAX, distance};
-use crate::host::Parts;
+use crate::host::HostParts;
 
 /// Largest offset at which a clock that was judged wrong counts as right again.
 const BACK_MAX: Duration = Duration::from_millis(250);
@@ -44,13 +44,13 @@ const SERVICE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Readings of the other nodes' system clocks, and the verdict on this node's.
 #[derive(Debug, Default)]
-pub(crate) struct Skew {
-    readings: Shared<BTreeMap<NodeId, Reading>>,
-    verdict: Shared<Verdict>,
+pub(crate) struct ClockVote {
+    readings: Shared<BTreeMap<NodeId, ClockReading>>,
+    verdict: Shared<ClockVerdict>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Verdict {
+struct ClockVerdict {
     is_wrong: bool,
     is_disputed: bool,
     no_majority_since: Option<Moment>,
@@ -60,14 +60,14 @@ struct Verdict {
 /// What a clock showed at a moment. It is tied to the monotonic clock, so that a jump of the system clock here does not
 /// change it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Reading {
+pub(crate) struct ClockReading {
     time: Time,
     /// Uncertainty of the reading: half of the round trip.
     error: Duration,
     at: Moment,
 }
 
-impl Reading {
+impl ClockReading {
     /// A node that was asked at `asked` answered at `now` with `time`.
     pub(crate) fn new(time: Time, asked: Moment, now: Moment) -> Self {
         let error = (now - asked) / 2;
@@ -83,7 +83,7 @@ impl Reading {
     }
 }
 
-impl Skew {
+impl ClockVote {
     /// Whether most clocks are certainly ahead of the local one, or behind it, by more than the tolerance.
     pub(crate) fn is_wrong(&self) -> bool {
         self.verdict.with(|it| it.is_wrong)
@@ -107,7 +107,7 @@ impl Skew {
         &self,
         clock: &ClusterClock,
         node: NodeId,
-        reading: Reading,
+        reading: ClockReading,
         node_count: usize,
     ) {
         // This node was suspended while it waited, so the reading would agree with any clock.
@@ -134,7 +134,7 @@ impl Skew {
         }
 
         let no_majority_since = lacks_majority.then(|| before.no_majority_since.unwrap_or(now));
-        let verdict = Verdict {
+        let verdict = ClockVerdict {
             is_wrong: !is_alone && is_outvoted(own, &all, before.is_wrong),
             is_disputed: no_majority_since.is_some_and(|it| now - it >= DISPUTE_GRACE),
             no_majority_since,
@@ -145,8 +145,8 @@ impl Skew {
     }
 
     /// The system clock here, and all fresh readings with it, the earliest first.
-    fn clocks(&self, clock: &ClusterClock, now: Moment) -> (Reading, Vec<Reading>) {
-        let own = Reading::new(clock.system(), now, now);
+    fn clocks(&self, clock: &ClusterClock, now: Moment) -> (ClockReading, Vec<ClockReading>) {
+        let own = ClockReading::new(clock.system(), now, now);
         let mut all: Vec<_> = self.readings.with(|readings| {
             readings.retain(|_, it| now - it.at <= FRESH_MAX);
             readings.values().map(|it| it.advanced_to(now)).chain([own]).collect()
@@ -158,8 +158,14 @@ impl Skew {
 
 /// Confirms the node's own clock, or else the median, if most of `voter_count` clocks agree with it. Returns whether
 /// they do.
-fn confirm(clock: &ClusterClock, own: Reading, all: &[Reading], voter_count: usize) -> bool {
-    let wins = |one: Reading| 2 * all.iter().filter(|it| it.agrees_with(one)).count() > voter_count;
+fn confirm(
+    clock: &ClusterClock,
+    own: ClockReading,
+    all: &[ClockReading],
+    voter_count: usize,
+) -> bool {
+    let wins =
+        |one: ClockReading| 2 * all.iter().filter(|it| it.agrees_with(one)).count() > voter_count;
     let median = all[all.len() / 2];
     if wins(own) {
         clock.confirm_system(own.time);
@@ -172,7 +178,7 @@ fn confirm(clock: &ClusterClock, own: Reading, all: &[Reading], voter_count: usi
 }
 
 /// Two clocks that contradict each other do not show which one is right: they change nothing.
-fn is_outvoted(own: Reading, all: &[Reading], was_wrong: bool) -> bool {
+fn is_outvoted(own: ClockReading, all: &[ClockReading], was_wrong: bool) -> bool {
     if all.len() < 3 {
         return was_wrong;
     }
@@ -182,8 +188,13 @@ fn is_outvoted(own: Reading, all: &[Reading], was_wrong: bool) -> bool {
     2 * ahead.max(behind) > all.len() && !probe::mutant!(ClockTrusted)
 }
 
-fn log_changes(before: Verdict, verdict: Verdict, own: Reading, all: &[Reading]) {
-    let ahead_ms = |of: &Reading| (own.time.0.cast_signed() - of.time.0.cast_signed()) / 1_000;
+fn log_changes(
+    before: ClockVerdict,
+    verdict: ClockVerdict,
+    own: ClockReading,
+    all: &[ClockReading],
+) {
+    let ahead_ms = |of: &ClockReading| (own.time.0.cast_signed() - of.time.0.cast_signed()) / 1_000;
     if verdict.is_wrong && !before.is_wrong {
         probe::sometimes!(ClockWrong);
         let ahead_ms = ahead_ms(&all[all.len() / 2]);
@@ -200,7 +211,7 @@ fn log_changes(before: Verdict, verdict: Verdict, own: Reading, all: &[Reading])
 }
 
 /// The nodes whose clocks vote: those of the roster, or the founders while it is empty.
-pub(crate) fn voters(parts: &Parts) -> BTreeSet<NodeId> {
+pub(crate) fn voters(parts: &HostParts) -> BTreeSet<NodeId> {
     let roster = parts.router.roster();
     if roster.nodes.is_empty() {
         return parts.founders.iter().map(|it| NodeId(it.node)).collect();
@@ -209,19 +220,19 @@ pub(crate) fn voters(parts: &Parts) -> BTreeSet<NodeId> {
 }
 
 /// Whether this node is the whole cluster.
-pub(crate) fn is_alone(parts: &Parts) -> bool {
+pub(crate) fn is_alone(parts: &HostParts) -> bool {
     voters(parts).into_iter().eq([parts.router.peers().me()])
 }
 
 /// Waits until a jump of the system clock calls for a vote ahead of time.
-pub(crate) async fn jumped(parts: &Parts) {
+pub(crate) async fn jumped(parts: &HostParts) {
     parts.clock.jumped().await;
     parts.router.peers().context().sleep(JUMP_GRACE).await;
 }
 
 /// Waits until the time is confirmed, for at most [`CONFIRMATION_TIMEOUT`]. The leader of a `group` with other voters
 /// also waits until it has compared its clock with another one, since its records would keep a wrong time.
-pub(crate) async fn confirmation(parts: &Parts, group: Option<&Group>) {
+pub(crate) async fn confirmation(parts: &HostParts, group: Option<&Group>) {
     let context = parts.router.peers().context();
     let began = context.now();
     let deadline = began + CONFIRMATION_TIMEOUT;
@@ -242,8 +253,8 @@ pub(crate) async fn confirmation(parts: &Parts, group: Option<&Group>) {
 }
 
 /// Hands a confirmed time on to nodes that start while no majority of the clocks agrees, and takes it from others.
-pub(crate) async fn share_time(parts: &Parts) {
-    let Parts { clock, rpc, router, health, .. } = parts;
+pub(crate) async fn share_time(parts: &HostParts) {
+    let HostParts { clock, rpc, router, health, .. } = parts;
     let context = router.peers().context();
     let answer =
         |_| ready(clock.is_confirmed().then(|| clock.now()).encoded(Release::NEWEST).to_vec());
@@ -266,11 +277,11 @@ pub(crate) async fn share_time(parts: &Parts) {
     tokio::join!(rpc.serve(SERVICE, answer), adopt);
 }
 
-async fn ask_time(parts: &Parts, node: NodeId) -> Option<Reading> {
+async fn ask_time(parts: &HostParts, node: NodeId) -> Option<ClockReading> {
     let context = parts.router.peers().context();
     let asked = context.now();
     let answer = parts.rpc.call(node, SERVICE, Bytes::new(), SERVICE_TIMEOUT).await.ok()?;
-    let reading = Reading::new(Option::<Time>::decode(&answer).ok()??, asked, context.now());
+    let reading = ClockReading::new(Option::<Time>::decode(&answer).ok()??, asked, context.now());
     (reading.error <= OFFSET_MAX).then_some(reading)
 }
 
@@ -280,7 +291,7 @@ mod tests {
     use std::sync::atomic::{AtomicI64, Ordering};
 
     use probe::{Mutant, assert_kills};
-    use tasks::{Drift, NodeContext};
+    use tasks::{ClockDrift, NodeContext};
 
     use super::*;
     use crate::clock::Clock;
@@ -310,18 +321,18 @@ mod tests {
     struct Node {
         system: Arc<SystemClock>,
         clock: ClusterClock,
-        skew: Skew,
+        skew: ClockVote,
     }
 
     impl Node {
         fn start() -> Self {
-            let context = NodeContext::new(1, Drift::default());
+            let context = NodeContext::new(1, ClockDrift::default());
             let (started_at, ahead_ms) = (context.now(), AtomicI64::new(0));
             let system = Arc::new(SystemClock { context: context.clone(), started_at, ahead_ms });
             Self {
                 clock: ClusterClock::new(system.clone(), context),
                 system,
-                skew: Skew::default(),
+                skew: ClockVote::default(),
             }
         }
 
@@ -330,7 +341,7 @@ mod tests {
             let now = self.system.context.now();
             self.system.ahead_ms.store(own, Ordering::Relaxed);
             for (node, ahead) in (2..).map(NodeId).zip(others) {
-                let reading = Reading::new(self.system.off_by(*ahead), now, now);
+                let reading = ClockReading::new(self.system.off_by(*ahead), now, now);
                 self.skew.record(&self.clock, node, reading, 5);
             }
             self.skew.vote(&self.clock, false, now);
@@ -429,13 +440,13 @@ mod tests {
         let now = system.context.now();
         assert_eq!(skew.ahead_micros(&clock, now), None);
         for node in [2, 3] {
-            skew.record(&clock, NodeId(node), Reading::new(system.off_by(450), asked, now), 3);
+            skew.record(&clock, NodeId(node), ClockReading::new(system.off_by(450), asked, now), 3);
         }
         skew.vote(&clock, false, now);
         assert!(!skew.is_wrong(), "650 ms, give or take 200");
         assert_eq!(skew.ahead_micros(&clock, now), Some(-650_000));
-        skew.record(&clock, NodeId(2), Reading::new(Time(0), asked, now), 3);
-        skew.record(&clock, NodeId(3), Reading::new(Time(u64::MAX), asked, now), 3);
+        skew.record(&clock, NodeId(2), ClockReading::new(Time(0), asked, now), 3);
+        skew.record(&clock, NodeId(3), ClockReading::new(Time(u64::MAX), asked, now), 3);
         assert_eq!(skew.ahead_micros(&clock, now), Some(0));
     }
 

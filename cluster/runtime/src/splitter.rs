@@ -10,7 +10,7 @@ use cluster::slots::ShardId;
 use entity::Key;
 
 use crate::calls::ask_directly;
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::meta;
 use crate::router::Router;
 
@@ -66,7 +66,7 @@ pub(crate) async fn begin_split(router: &Router, parent: ShardId, why: &str) {
 }
 
 /// Measures one shard after the other, and splits those that are too large.
-pub(crate) async fn split_large(parts: &Parts) {
+pub(crate) async fn split_large(parts: &HostParts) {
     let (router, context) = (&parts.router, parts.router.peers().context());
     let bytes_max = parts.registry.settings.get::<SplitAboveMib>() << 20;
     let round = Duration::from_secs(bytes_max / GROWTH_BYTES_PER_SECOND);

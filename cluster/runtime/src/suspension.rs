@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use crate::migration::pull;
 use crate::router::Router;
-use crate::shard::Inbox;
+use crate::shard::ShardInbox;
 use crate::tenant::Tenant;
 
 /// Longest wait without progress. Entities that are not saved by then start empty.
@@ -73,12 +73,12 @@ async fn keep_suspended(
     }
 }
 
-/// Calls [`Inbox::suspend`] on the shards of a group, or only on one.
+/// Calls [`ShardInbox::suspend`] on the shards of a group, or only on one.
 async fn renew(router: &Router, group: &Group, only: Option<ShardId>) -> Vec<(bool, u64)> {
     let led = router.with_group(group.id(), |it| Some(it.led.as_ref()?.inboxes.clone()));
     let mut inboxes = led.flatten().unwrap_or_default();
     inboxes.retain(|shard, _| *shard != META && only.is_none_or(|it| it == *shard));
-    join_all(inboxes.values().map(Inbox::suspend)).await.into_iter().flatten().collect()
+    join_all(inboxes.values().map(ShardInbox::suspend)).await.into_iter().flatten().collect()
 }
 
 pub(crate) fn warn_of_loss(group: &Group) {

@@ -5,10 +5,10 @@ use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use cluster::executor::{Input, Output, Setup};
-use cluster::meta::Roster;
+use cluster::executor::{ExecutorInput, ExecutorOutput, ExecutorSetup};
+use cluster::meta::ClusterMetadata;
 use cluster::meta::backups::RestoreStage;
-use cluster::meta::homes::Home;
+use cluster::meta::homes::ShardGroupPlacement;
 use cluster::sharing::{GroupId, is_shared};
 use cluster::slots::{Directory, META, ShardId};
 use futures::StreamExt;
@@ -16,16 +16,18 @@ use futures::stream::FuturesUnordered;
 use raft::group::Group;
 use tokio::sync::mpsc;
 
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::ledgers::Ledgers;
 use crate::router::Router;
-use crate::shard::{End, Inbox, Item, Life, Said, reject_all};
+use crate::shard::{
+    ActivationEnd, ShardActivation, ShardInbox, ShardInput, ShardOutput, reject_all,
+};
 use crate::suspension::suspend_for_migration;
 use crate::wire::Message;
 
 /// A shard, and a group that may have rows of it.
 pub(crate) struct Tenant {
-    pub(crate) parts: Arc<Parts>,
+    pub(crate) parts: Arc<HostParts>,
     pub(crate) group: Group,
     pub(crate) term: u64,
     pub(crate) shard: ShardId,
@@ -35,7 +37,7 @@ pub(crate) struct Tenant {
 
 /// What the leader of a group does about a shard.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Role {
+enum TenantRole {
     Serve,
     Seal,
     Fill { source: GroupId },
@@ -51,11 +53,11 @@ impl Tenant {
             let (role, epoch) = self.role(&router.roster());
             let playing = async {
                 match role {
-                    Role::Serve => self.serve().await?,
-                    Role::Seal => Box::pin(self.seal(epoch)).await?,
-                    Role::Fill { source } => Box::pin(self.fill(source, epoch + 1)).await?,
-                    Role::Clear => Box::pin(self.clear(epoch)).await?,
-                    Role::Wait => {}
+                    TenantRole::Serve => self.serve().await?,
+                    TenantRole::Seal => Box::pin(self.seal(epoch)).await?,
+                    TenantRole::Fill { source } => Box::pin(self.fill(source, epoch + 1)).await?,
+                    TenantRole::Clear => Box::pin(self.clear(epoch)).await?,
+                    TenantRole::Wait => {}
                 }
                 pending::<Option<()>>().await
             };
@@ -74,17 +76,17 @@ impl Tenant {
     }
 
     /// The role, and the epoch of the shard's home.
-    fn role(&self, roster: &Roster) -> (Role, u32) {
-        let (Home { group, epoch, former, migration }, own) =
+    fn role(&self, roster: &ClusterMetadata) -> (TenantRole, u32) {
+        let (ShardGroupPlacement { group, epoch, former, migration }, own) =
             (roster.home(self.shard), self.group.id());
         let role = match migration {
-            _ if self.shard != META && roster.restore == RestoreStage::Rows => Role::Wait,
-            Some(it) if it.to == own => Role::Fill { source: group },
-            Some(it) if it.is_sealing && group == own => Role::Seal,
-            _ if group == own => Role::Serve,
+            _ if self.shard != META && roster.restore == RestoreStage::Rows => TenantRole::Wait,
+            Some(it) if it.to == own => TenantRole::Fill { source: group },
+            Some(it) if it.is_sealing && group == own => TenantRole::Seal,
+            _ if group == own => TenantRole::Serve,
             // A dedicated group is removed as a whole.
-            _ if !is_shared(own) || former.is_some_and(|it| it.0 == own) => Role::Wait,
-            _ => Role::Clear,
+            _ if !is_shared(own) || former.is_some_and(|it| it.0 == own) => TenantRole::Wait,
+            _ => TenantRole::Clear,
         };
         (role, epoch)
     }
@@ -92,17 +94,17 @@ impl Tenant {
     /// Runs the executor. It ends only by failing.
     async fn serve(&self) -> Option<()> {
         crate::skew::confirmation(&self.parts, Some(&self.group)).await;
-        let (inbox, items) = Inbox::new();
+        let (inbox, items) = ShardInbox::new();
         let mut open = OpenInbox { tenant: self, items };
         self.set_inbox(Some(inbox.clone()));
         tracing::info!(shard = self.shard.0, term = self.term, "became leader of shard");
         while self.life().live(self.ledgers.open(self.shard, 0), &mut open.items).await
-            == End::Split
+            == ActivationEnd::Split
         {}
         None
     }
 
-    fn set_inbox(&self, inbox: Option<Inbox>) {
+    fn set_inbox(&self, inbox: Option<ShardInbox>) {
         self.parts.router.with_group(self.group.id(), |hosted| {
             if let Some(led) = &mut hosted.led {
                 led.inboxes.remove(&self.shard);
@@ -112,9 +114,9 @@ impl Tenant {
     }
 
     /// The parts for one activation of the shard.
-    fn life(&self) -> Life {
+    fn life(&self) -> ShardActivation {
         let (parts, shard, roster) = (&self.parts, self.shard, self.parts.router.roster());
-        let setup = Setup {
+        let setup = ExecutorSetup {
             shard,
             incarnation: roster.incarnation(),
             registry: Arc::clone(&parts.registry),
@@ -126,11 +128,13 @@ impl Tenant {
         };
         let (shards, follower) = (parts.router.clone(), parts.follower.clone());
         let outlet = Arc::new(move |said| match said {
-            Said::Output(output) => pass_on(&shards, shard, output),
-            Said::Frame(node, frame) if node == shards.peers().me() => follower.take(shard, frame),
-            Said::Frame(node, frame) => shards.send_frame(node, shard, frame),
+            ShardOutput::Output(output) => pass_on(&shards, shard, output),
+            ShardOutput::Frame(node, frame) if node == shards.peers().me() => {
+                follower.take(shard, frame);
+            }
+            ShardOutput::Frame(node, frame) => shards.send_frame(node, shard, frame),
         });
-        Life {
+        ShardActivation {
             setup,
             rosters: parts.router.rosters(),
             group: self.group.clone(),
@@ -149,7 +153,7 @@ impl Tenant {
 /// The input queue of a serving shard. On drop it is unregistered from the router, and its inputs are refused.
 struct OpenInbox<'a> {
     tenant: &'a Tenant,
-    items: mpsc::Receiver<Item>,
+    items: mpsc::Receiver<ShardInput>,
 }
 
 impl Drop for OpenInbox<'_> {
@@ -160,17 +164,20 @@ impl Drop for OpenInbox<'_> {
 }
 
 /// Forwards a shard's output to other shards.
-fn pass_on(router: &Router, from: ShardId, output: Output) {
+fn pass_on(router: &Router, from: ShardId, output: ExecutorOutput) {
     match output {
-        Output::Envelope { to, envelope } => {
+        ExecutorOutput::Envelope { to, envelope } => {
             let message = envelope.clone();
-            router.hand(to, Input::Envelope(envelope), || Message::Envelope(to, message));
+            router.hand(to, ExecutorInput::Envelope(envelope), || Message::Envelope(to, message));
         }
-        Output::Acknowledge { to, number } => {
+        ExecutorOutput::Acknowledge { to, number } => {
             let incarnation = router.roster().incarnation();
-            let input = Input::Acknowledged { incarnation, by: from, number };
+            let input = ExecutorInput::Acknowledged { incarnation, by: from, number };
             router.hand(to, input, || Message::Acknowledged { to, by: from, incarnation, number });
         }
-        Output::Published(_) | Output::Changed(_) | Output::Answer { .. } | Output::Ended => {}
+        ExecutorOutput::Published(_)
+        | ExecutorOutput::Changed(_)
+        | ExecutorOutput::Answer { .. }
+        | ExecutorOutput::Ended => {}
     }
 }

@@ -50,16 +50,16 @@ pub struct Tracer {
     sampling: OnceLock<Sampling>,
     count: AtomicU64,
     dropped: AtomicU64,
-    new: Budget,
-    continued: Budget,
-    notable: Budget,
+    new: TraceRateLimit,
+    continued: TraceRateLimit,
+    notable: TraceRateLimit,
     spans: Shared<Vec<Span>>,
     causes: Shared<Causes>,
 }
 
 /// A rate limit without a lock: the generic cell rate algorithm, with a burst of one second.
 #[derive(Default)]
-struct Budget(AtomicU64);
+struct TraceRateLimit(AtomicU64);
 
 #[derive(Default)]
 struct Causes {
@@ -152,7 +152,7 @@ impl Tracer {
     }
 }
 
-impl Budget {
+impl TraceRateLimit {
     fn take(&self, per_second: u32, now: Time) -> bool {
         const SECOND_MICROS: u64 = 1_000_000;
         let Some(interval) = SECOND_MICROS.checked_div(per_second.into()) else { return false };

@@ -13,7 +13,7 @@ use entity::transaction::Limit;
 use entity::{Address, Caller, Data, DataError, Id, Release, Time, data};
 
 use crate::follow::message::{Frame, Watch, Watched};
-pub use crate::long_answers::{AnswerPart, Held};
+pub use crate::long_answers::{AnswerPart, LongAnswerHandle};
 use crate::mailboxes::Delivery;
 use crate::report::NodeReport;
 
@@ -65,19 +65,19 @@ pub enum Reply {
     /// The members of the group, confirmed by a quorum.
     Members(Members),
     /// The node is up, and this is the time on its system clock.
-    Here(Sign, Time),
+    Here(NodeHeartbeat, Time),
     Report(NodeReport),
     /// Response to a poll; none if the leader does not know the session.
     Watched(Option<Watched>),
     /// Outcome of a [`Message::Mail`].
     Delivery(Delivery),
     /// Answers without their bytes, which are too many for a message.
-    Held(Vec<Answer>, Time, Held),
+    Held(Vec<Answer>, Time, LongAnswerHandle),
 }
 
 /// A node's state, in response to a liveness probe.
 #[data]
-pub enum Sign {
+pub enum NodeHeartbeat {
     /// It can lead.
     Fit,
     /// Another node should lead: this one's disk is nearly full, its clock is wrong, or it is drained.
@@ -160,12 +160,12 @@ enum NameV1 {
 enum ReplyV1 {
     Answers { answers: Vec<AnswerV1>, time: Time },
     NotHere { leader: Option<u32> },
-    Here { sign: Sign, time: Time },
+    Here { sign: NodeHeartbeat, time: Time },
     Members { voters: Vec<Member>, learners: Vec<Member>, is_changing: bool },
     Watched { watched: Option<Watched> },
     Report { report: NodeReport },
     Delivery { delivery: Delivery },
-    Held { answers: Vec<AnswerV1>, time: Time, held: Held },
+    Held { answers: Vec<AnswerV1>, time: Time, held: LongAnswerHandle },
 }
 
 #[data]

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::executor::{DetachedRun, Finished, Workers};
+use cluster::executor::{DetachedRun, FinishedRun, Workers};
 use cluster::limits::STEP_TIME;
 use cluster::slots::ShardId;
 use entity::registry::Registry;
-use entity::transaction::State;
+use entity::transaction::RowSource;
 use entity::{Address, Caller};
 use raft::group::Group;
 use tasks::{Moment, Offload, Stopwatch};
 use tokio::sync::mpsc;
 
-use crate::costs::{Class, Costs, Labels, Sampler};
+use crate::costs::{Class, CostLabels, Costs, Sampler};
 
 /// Delay that simulations inject.
 const LATE: Duration = Duration::from_millis(15);
@@ -23,10 +23,10 @@ pub(crate) struct ShardWorkers {
     pub(crate) shard: ShardId,
     pub(crate) group: Group,
     /// The committed rows, unless they are those of the group.
-    pub(crate) rows: Option<Arc<dyn State + Send + Sync>>,
+    pub(crate) rows: Option<Arc<dyn RowSource + Send + Sync>>,
     pub(crate) threads: Offload,
     /// Bounded by the executor's queue.
-    pub(crate) finished: mpsc::UnboundedSender<(Finished, Duration)>,
+    pub(crate) finished: mpsc::UnboundedSender<(FinishedRun, Duration)>,
     pub(crate) began: Moment,
     pub(crate) registry: Arc<Registry>,
     pub(crate) costs: Arc<Costs>,
@@ -95,7 +95,7 @@ impl Workers for ShardWorkers {
     }
 }
 
-fn labels_of(registry: &Registry, to: &Address, caller: &Caller) -> Option<Labels> {
+fn labels_of(registry: &Registry, to: &Address, caller: &Caller) -> Option<CostLabels> {
     let family = registry.kind(to.kind)?;
     let system = family.name.split_once('.').map_or(family.name, |it| it.0);
     let entity = format!("{} {}", family.name, (family.show_key)(&to.key));
@@ -105,5 +105,5 @@ fn labels_of(registry: &Registry, to: &Address, caller: &Caller) -> Option<Label
         Caller::Anyone => "anonymous".to_owned(),
         Caller::Entity(_) | Caller::Itself => "messages and wake-ups".to_owned(),
     };
-    Some(Labels { system, caller, entity })
+    Some(CostLabels { system, caller, entity })
 }

@@ -10,7 +10,7 @@ mod offload;
 mod shared;
 mod stopwatch;
 
-pub use node_context::{Drift, Moment, NodeContext, Tally};
+pub use node_context::{ClockDrift, ExternalTaskGuard, Moment, NodeContext};
 pub use offload::{Offload, Priority, Work};
 pub use shared::Shared;
 pub use stopwatch::Stopwatch;

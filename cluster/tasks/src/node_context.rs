@@ -22,27 +22,27 @@ tokio::task_local! {
 
 /// Drift of a node's clock from real time, in parts per million.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Drift(pub i32);
+pub struct ClockDrift(pub i32);
 
 /// The node that a task belongs to. Clones share state.
 ///
 /// Every task of a node is spawned here, so that none outlives it: [`NodeContext::end`] drops them all.
 #[derive(Clone)]
-pub struct NodeContext(Arc<Inner>);
+pub struct NodeContext(Arc<NodeContextState>);
 
-struct Inner {
+struct NodeContextState {
     origin: Instant,
-    drift: Drift,
+    drift: ClockDrift,
     /// State of a `SplitMix64` generator, whose outputs are used only as seeds.
     chance: AtomicU64,
     is_paused: AtomicBool,
     /// Polls that tasks may make while the node is paused.
     steps: AtomicU32,
-    tasks: Shared<Tasks>,
+    tasks: Shared<TaskRegistry>,
 }
 
 #[derive(Default)]
-struct Tasks {
+struct TaskRegistry {
     next: u64,
     running: BTreeMap<u64, AbortHandle>,
     tallied: usize,
@@ -52,7 +52,7 @@ struct Tasks {
 }
 
 /// Guard that counts a task which was spawned elsewhere as one of the node's, until it is dropped.
-pub struct Tally(Arc<Inner>);
+pub struct ExternalTaskGuard(Arc<NodeContextState>);
 
 /// An instant on a node's monotonic clock.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -63,7 +63,7 @@ const BEGINNING: Duration = Duration::from_secs(1_000_000);
 
 const MILLION: i128 = 1_000_000;
 
-impl Drift {
+impl ClockDrift {
     /// Converts a real `duration` to what the node's clock measures.
     fn measured(self, duration: Duration) -> Duration {
         self.scaled(duration, MILLION + i128::from(self.0), MILLION, 0)
@@ -89,10 +89,17 @@ impl NodeContext {
     /// A node without tasks. All its random numbers derive from `seed`.
     ///
     /// Call it inside a tokio runtime.
-    pub fn new(seed: u64, drift: Drift) -> Self {
+    pub fn new(seed: u64, drift: ClockDrift) -> Self {
         let (origin, chance) = (Instant::now(), AtomicU64::new(seed));
         let (is_paused, steps) = (AtomicBool::new(false), AtomicU32::new(0));
-        Self(Arc::new(Inner { origin, drift, chance, is_paused, steps, tasks: Shared::default() }))
+        Self(Arc::new(NodeContextState {
+            origin,
+            drift,
+            chance,
+            is_paused,
+            steps,
+            tasks: Shared::default(),
+        }))
     }
 
     /// The node that the running task belongs to.
@@ -120,8 +127,8 @@ impl NodeContext {
             tasks.next += 1;
             tasks.next
         });
-        let end = TaskEnd { context: Arc::clone(&self.0), number };
-        let paced = Paced { context: Arc::clone(&self.0), future: Box::pin(future) };
+        let end = TaskEndGuard { context: Arc::clone(&self.0), number };
+        let paced = PausableTask { context: Arc::clone(&self.0), future: Box::pin(future) };
         let task = tokio::spawn(self.scope(async move {
             let _end = end;
             paced.await
@@ -187,9 +194,9 @@ impl NodeContext {
     }
 
     /// Counts a task that was spawned elsewhere.
-    pub fn tally(&self) -> Tally {
+    pub fn tally(&self) -> ExternalTaskGuard {
         self.0.tasks.with(|tasks| tasks.tallied += 1);
-        Tally(Arc::clone(&self.0))
+        ExternalTaskGuard(Arc::clone(&self.0))
     }
 
     /// The next seed.
@@ -252,12 +259,12 @@ impl NodeContext {
 }
 
 /// A task that is not polled while its node is paused.
-struct Paced<F> {
-    context: Arc<Inner>,
+struct PausableTask<F> {
+    context: Arc<NodeContextState>,
     future: Pin<Box<F>>,
 }
 
-impl<F: Future> Future for Paced<F> {
+impl<F: Future> Future for PausableTask<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
@@ -269,7 +276,7 @@ impl<F: Future> Future for Paced<F> {
     }
 }
 
-impl Inner {
+impl NodeContextState {
     /// Whether the node is paused. If so, the task is woken when it resumes.
     fn is_paused(&self, context: &Context<'_>) -> bool {
         let is_paused = self.is_paused.load(Ordering::Relaxed) && !self.takes_step();
@@ -286,19 +293,19 @@ impl Inner {
 }
 
 /// Notifies a node that a task has ended, for whatever reason.
-struct TaskEnd {
-    context: Arc<Inner>,
+struct TaskEndGuard {
+    context: Arc<NodeContextState>,
     number: u64,
 }
 
-impl Drop for TaskEnd {
+impl Drop for TaskEndGuard {
     fn drop(&mut self) {
         let number = self.number;
         self.context.tasks.with(|tasks| tasks.running.remove(&number));
     }
 }
 
-impl Drop for Tally {
+impl Drop for ExternalTaskGuard {
     fn drop(&mut self) {
         self.0.tasks.with(|tasks| tasks.tallied -= 1);
     }
@@ -355,9 +362,9 @@ mod tests {
         let hour = Duration::from_hours(1);
         let cases = [(0, 3_600_000_000), (1_000, 3_603_600_000), (-250_000, 2_700_000_000_u64)];
         for (drift, micros) in cases {
-            let measured = Drift(drift).measured(hour);
+            let measured = ClockDrift(drift).measured(hour);
             assert_eq!(measured, Duration::from_micros(micros), "{drift}");
-            let back = Drift(drift).true_time(measured);
+            let back = ClockDrift(drift).true_time(measured);
             assert!(back.abs_diff(hour) < Duration::from_micros(1), "{drift}: {back:?}");
         }
     }
@@ -367,7 +374,7 @@ mod tests {
         for drift in [-20_000, -7, 1, 3, 19_999] {
             for nanos in 1_000_000..1_000_100 {
                 let duration = Duration::from_nanos(nanos);
-                let measured = Drift(drift).measured(Drift(drift).true_time(duration));
+                let measured = ClockDrift(drift).measured(ClockDrift(drift).true_time(duration));
                 assert!(measured >= duration, "{drift}: {measured:?} of {duration:?}");
             }
         }
@@ -375,7 +382,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn no_task_outlives_its_node() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let inner = context.clone();
         context.spawn(async move {
             inner.spawn(std::future::pending::<()>());
@@ -393,7 +400,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn tasks_of_a_paused_node_take_single_steps() {
-        let (context, done) = (NodeContext::new(1, Drift::default()), Arc::new(AtomicU32::new(0)));
+        let (context, done) =
+            (NodeContext::new(1, ClockDrift::default()), Arc::new(AtomicU32::new(0)));
         context.pause();
         for _ in 0..3 {
             let done = Arc::clone(&done);
@@ -411,7 +419,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_node_sleeps_by_its_own_clock() {
-        let context = NodeContext::new(1, Drift(-500_000));
+        let context = NodeContext::new(1, ClockDrift(-500_000));
         let (began, true_beginning) = (context.now(), Instant::now());
         context.sleep(Duration::from_secs(1)).await;
         assert_eq!(context.now() - began, Duration::from_secs(1));

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::folder::Folder;
-use crate::group::{GroupLog, Small, Tails};
-use crate::log::{Files, Submitted};
+use crate::group::{GroupLog, GroupLogMeta, Tails};
+use crate::log::{LogFiles, SubmittedWrite};
 use crate::segments::Segments;
 use crate::shared::Shared;
-use crate::{Done, GroupId, LOST, LogError, Options, Recovered, Write, recover};
+use crate::{DurableCallback, GroupId, LOST, LogError, Options, Recovered, Write, recover};
 
 /// Most writes of one batch.
 pub const BATCH_WRITES_MAX: usize = 8_192;
@@ -20,10 +20,10 @@ pub const BATCH_BYTES: usize = 8 << 20;
 
 /// Submits writes. Clones share state.
 #[derive(Clone)]
-pub struct Appender(Arc<Inner>);
+pub struct Appender(Arc<AppenderInner>);
 
-struct Inner {
-    queue: Shared<Queue>,
+struct AppenderInner {
+    queue: Shared<AppendQueue>,
     groups: Shared<BTreeMap<GroupId, GroupLog>>,
     segments: Arc<Segments>,
     tails: Arc<Tails>,
@@ -31,8 +31,8 @@ struct Inner {
 }
 
 #[derive(Default)]
-struct Queue {
-    waiting: VecDeque<(Vec<Submitted>, Done)>,
+struct AppendQueue {
+    waiting: VecDeque<(Vec<SubmittedWrite>, DurableCallback)>,
     /// How many submissions there have been, and how many of them are durable.
     submitted_count: u64,
     durable_count: u64,
@@ -42,10 +42,10 @@ struct Queue {
 
 /// Writes submissions in batches (group commit). Each batch is durable before the next is written.
 pub struct Writer {
-    files: Files,
-    inner: Arc<Inner>,
+    files: LogFiles,
+    inner: Arc<AppenderInner>,
     /// Callbacks of the written submissions.
-    written: Vec<Done>,
+    written: Vec<DurableCallback>,
     /// The groups that they append to, and how many entries.
     appended: Vec<(GroupLog, u64)>,
 }
@@ -62,7 +62,7 @@ pub fn open(
     on_submit: impl Fn() + Send + Sync + 'static,
 ) -> Result<(Appender, Writer, Recovered), LogError> {
     let (files, groups, tails, recovered) = recover::open(folder, options)?;
-    let inner = Arc::new(Inner {
+    let inner = Arc::new(AppenderInner {
         queue: Shared::default(),
         groups: Shared::new(groups),
         segments: Arc::clone(&files.segments),
@@ -105,7 +105,7 @@ impl Appender {
     /// `InvalidInput` when an entry is too long or would leave a hole, or the group is [`LOST`];
     /// `InvalidData` when the group is damaged and not reset. Nothing is changed then, and `done` is dropped. When an earlier write
     /// has failed, nothing is written any more.
-    pub fn submit(&self, writes: Vec<(GroupId, Write)>, done: Done) -> io::Result<()> {
+    pub fn submit(&self, writes: Vec<(GroupId, Write)>, done: DurableCallback) -> io::Result<()> {
         let logs: Vec<_> = writes.iter().map(|(group, _)| self.group(*group)).collect();
         self.0.queue.with(|queue| {
             if let Some(failure) = &queue.failure {
@@ -114,7 +114,7 @@ impl Appender {
             check(&writes, &logs)?;
             let submitted = writes.into_iter().zip(logs).map(|((_, write), log)| {
                 let (cuts, gone) = log.apply(&write);
-                Submitted { log, write, cuts, gone }
+                SubmittedWrite { log, write, cuts, gone }
             });
             queue.waiting.push_back((submitted.collect(), done));
             queue.submitted_count += 1;
@@ -161,7 +161,7 @@ impl Appender {
 
 /// Validates each write against the state that the earlier ones leave.
 fn check(writes: &[(GroupId, Write)], logs: &[GroupLog]) -> io::Result<()> {
-    let mut smalls: BTreeMap<GroupId, Small> = BTreeMap::new();
+    let mut smalls: BTreeMap<GroupId, GroupLogMeta> = BTreeMap::new();
     for ((group, write), log) in writes.iter().zip(logs) {
         if *group == LOST {
             return Err(io::Error::new(
@@ -204,7 +204,7 @@ impl Writer {
         self.written.extend(done);
         let writes: Vec<_> = writes.into_iter().flatten().collect();
         let written = self.files.write(&writes);
-        for Submitted { log, write, .. } in writes {
+        for SubmittedWrite { log, write, .. } in writes {
             if let Write::Append { entries, .. } = write {
                 self.appended.push((log, entries.len() as u64));
             }
@@ -250,7 +250,7 @@ impl Writer {
     }
 }
 
-fn take_batch(queue: &mut Queue) -> Vec<(Vec<Submitted>, Done)> {
+fn take_batch(queue: &mut AppendQueue) -> Vec<(Vec<SubmittedWrite>, DurableCallback)> {
     let (mut batch, mut bytes, mut writes) = (Vec::new(), 0, 0);
     let is_short = probe::buggify!(BatchOfOne);
     let writes_max = probe::knob!(BatchWrites, BATCH_WRITES_MAX);

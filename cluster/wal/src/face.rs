@@ -50,7 +50,7 @@ pub enum Write {
 }
 
 /// Called once: when a submission is durable, or when the log has failed.
-pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
+pub type DurableCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// Settings of a log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

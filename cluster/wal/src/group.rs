@@ -15,7 +15,7 @@ use crate::{ENTRY_BYTES_MAX, GroupId, Write};
 
 /// Location of a record in a segment, in 16 bytes. Segment 0 means that it is not written yet.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Place {
+pub(crate) struct RecordLocation {
     pub(crate) segment: SegmentId,
     pub(crate) at: u32,
     pub(crate) length: u32,
@@ -23,7 +23,7 @@ pub(crate) struct Place {
 
 /// Metadata of a group's log: everything except its entries.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Small {
+pub(crate) struct GroupLogMeta {
     pub(crate) label: Option<Bytes>,
     pub(crate) vote: Option<Bytes>,
     pub(crate) committed: Option<Bytes>,
@@ -36,9 +36,9 @@ pub(crate) struct Small {
 
 /// A group in memory.
 #[derive(Debug, Default)]
-pub(crate) struct State {
-    pub(crate) small: Small,
-    pub(crate) places: VecDeque<Place>,
+pub(crate) struct GroupLogState {
+    pub(crate) small: GroupLogMeta,
+    pub(crate) places: VecDeque<RecordLocation>,
     /// Cache of the last entries, including all that are not written yet.
     tail: VecDeque<Bytes>,
     tail_bytes: usize,
@@ -56,7 +56,7 @@ pub(crate) struct State {
 #[derive(Clone, Debug)]
 pub struct GroupLog {
     pub(crate) group: GroupId,
-    pub(crate) state: Arc<Shared<State>>,
+    pub(crate) state: Arc<Shared<GroupLogState>>,
     pub(crate) segments: Arc<Segments>,
     /// Bytes in the tails of all groups, and how many there should be at most.
     pub(crate) tails: Arc<Tails>,
@@ -72,7 +72,7 @@ fn invalid(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, what.to_owned())
 }
 
-impl Small {
+impl GroupLogMeta {
     /// The index after the last entry.
     pub(crate) fn end(&self) -> u64 {
         self.first + self.count
@@ -164,19 +164,19 @@ impl Small {
     }
 }
 
-impl State {
+impl GroupLogState {
     /// Whether a checkpoint names entries that have not been read.
     pub(crate) fn has_missing(&self) -> bool {
         (self.places.len() as u64) < self.small.count
     }
 
     /// Applies a write. Returns the locations of the removed entries.
-    pub(crate) fn apply(&mut self, write: &Write) -> Vec<Place> {
+    pub(crate) fn apply(&mut self, write: &Write) -> Vec<RecordLocation> {
         let (first, end) = (self.small.first, self.small.end());
         self.small.apply(write);
         match write {
             Write::Append { entries, .. } => {
-                self.places.extend(entries.iter().map(|_| Place::default()));
+                self.places.extend(entries.iter().map(|_| RecordLocation::default()));
                 self.tail_bytes += entries.iter().map(Bytes::len).sum::<usize>();
                 self.tail.extend(entries.iter().cloned());
                 Vec::new()
@@ -195,7 +195,7 @@ impl State {
         }
     }
 
-    fn drop_last(&mut self, count: u64) -> Vec<Place> {
+    fn drop_last(&mut self, count: u64) -> Vec<RecordLocation> {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         self.cuts += 1;
         let in_tail = self.tail.len().min(count);
@@ -205,7 +205,7 @@ impl State {
         self.places.split_off(self.places.len().saturating_sub(count)).into()
     }
 
-    fn keep_last(&mut self, count: u64) -> Vec<Place> {
+    fn keep_last(&mut self, count: u64) -> Vec<RecordLocation> {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         while self.tail.len() > count {
             self.pop_tail();
@@ -239,7 +239,7 @@ impl State {
 
 impl GroupLog {
     /// The metadata of the group. Fails if it is damaged.
-    pub(crate) fn small(&self) -> io::Result<Small> {
+    pub(crate) fn small(&self) -> io::Result<GroupLogMeta> {
         self.state.with(|state| match &state.damage {
             Some(damage) => Err(io::Error::new(io::ErrorKind::InvalidData, damage.clone())),
             None => Ok(state.small.clone()),
@@ -248,7 +248,7 @@ impl GroupLog {
 
     /// Makes a write visible to readers. Returns the number of truncations before it, and the locations of the entries
     /// that are obsolete once it is durable.
-    pub(crate) fn apply(&self, write: &Write) -> (u64, Vec<Place>) {
+    pub(crate) fn apply(&self, write: &Write) -> (u64, Vec<RecordLocation>) {
         self.state.with(|state| {
             let before = state.tail_bytes;
             let mut gone = state.apply(write);
@@ -264,7 +264,7 @@ impl GroupLog {
     }
 
     /// Records the location of a written entry.
-    pub(crate) fn written(&self, index: u64, cuts: u64, place: Place) {
+    pub(crate) fn written(&self, index: u64, cuts: u64, place: RecordLocation) {
         let is_kept = self.state.with(|state| {
             let at = index.checked_sub(state.small.first).filter(|it| *it < state.small.count);
             let at = at.filter(|_| state.cuts == cuts);
@@ -363,7 +363,7 @@ impl GroupLog {
     }
 
     /// A cached entry, or else its location.
-    fn find(&self, index: u64) -> io::Result<Option<Result<Bytes, Place>>> {
+    fn find(&self, index: u64) -> io::Result<Option<Result<Bytes, RecordLocation>>> {
         self.state.with(|state| {
             if let Some(damage) = &state.damage {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, damage.clone()));
@@ -381,7 +381,7 @@ impl GroupLog {
         })
     }
 
-    fn read_entry(&self, index: u64, place: Place) -> io::Result<Bytes> {
+    fn read_entry(&self, index: u64, place: RecordLocation) -> io::Result<Bytes> {
         probe::sometimes!(EntryReadBack);
         let length = RECORD_HEADER_BYTES + place.length as usize;
         let bytes = self.segments.read(place.segment, u64::from(place.at), length)?;

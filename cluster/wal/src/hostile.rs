@@ -7,11 +7,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::folder::Folder;
-use crate::group::Small;
+use crate::group::GroupLogMeta;
 use crate::memory::MemoryFolder;
 use crate::record::{
-    BATCH_HEADER_BYTES, BATCH_MAGIC, Kind, RECORD_HEADER_BYTES, Record, TABLE_ROW_BYTES, batch,
-    segment_header,
+    BATCH_HEADER_BYTES, BATCH_MAGIC, RECORD_HEADER_BYTES, TABLE_ROW_BYTES, WalRecord,
+    WalRecordKind, batch, segment_header,
 };
 use crate::{
     Appender, GroupId, GroupLog, LogError, Options, Recovered, Write, Writer, open, segments,
@@ -139,28 +139,28 @@ fn put(bytes: &mut [u8], at: usize, number: impl TryInto<u32>) {
 
 /// Two batches of a log that has every kind of record.
 fn batches() -> [Vec<u8>; 2] {
-    let record = |(number, (kind, index, payload))| Record {
+    let record = |(number, (kind, index, payload))| WalRecord {
         group: 1,
         number,
         kind,
         index,
         payload: Bytes::from_static(payload),
     };
-    let kinds: [(Kind, u64, &'static [u8]); 8] = [
-        (Kind::Label, 0, b"label"),
-        (Kind::Vote, 0, b"vote"),
-        (Kind::Entry, 5, b"five"),
-        (Kind::Entry, 6, b"six"),
-        (Kind::Committed, 0, b"committed"),
-        (Kind::Purge, 5, b"mark"),
-        (Kind::Truncate, 6, b""),
-        (Kind::Reset, 0, b""),
+    let kinds: [(WalRecordKind, u64, &'static [u8]); 8] = [
+        (WalRecordKind::Label, 0, b"label"),
+        (WalRecordKind::Vote, 0, b"vote"),
+        (WalRecordKind::Entry, 5, b"five"),
+        (WalRecordKind::Entry, 6, b"six"),
+        (WalRecordKind::Committed, 0, b"committed"),
+        (WalRecordKind::Purge, 5, b"mark"),
+        (WalRecordKind::Truncate, 6, b""),
+        (WalRecordKind::Reset, 0, b""),
     ];
     let records: Vec<_> = (1..).zip(kinds).map(record).collect();
     let (label, vote) = (Some(Bytes::from_static(b"label")), None);
-    let small = Small { label, vote, first: 7, count: 1, ..Small::default() };
-    let checkpoint = record((1, (Kind::Checkpoint, 0, b"")));
-    let checkpoint = Record { group: 2, payload: small.encode(), ..checkpoint };
+    let small = GroupLogMeta { label, vote, first: 7, count: 1, ..GroupLogMeta::default() };
+    let checkpoint = record((1, (WalRecordKind::Checkpoint, 0, b"")));
+    let checkpoint = WalRecord { group: 2, payload: small.encode(), ..checkpoint };
     [batch(Vec::new(), 0, 1, &records).0, batch(Vec::new(), 0, 2, &[checkpoint]).0]
 }
 

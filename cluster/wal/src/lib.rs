@@ -34,6 +34,8 @@ mod shared;
 pub mod thread;
 
 pub use appender::{Appender, Writer, open};
-pub use face::{Damage, Done, ENTRY_BYTES_MAX, GroupId, LOST, LogError, Options, Recovered, Write};
+pub use face::{
+    Damage, DurableCallback, ENTRY_BYTES_MAX, GroupId, LOST, LogError, Options, Recovered, Write,
+};
 pub use group::GroupLog;
 pub use recover::salvage;

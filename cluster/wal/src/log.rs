@@ -7,8 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::folder::File;
-use crate::group::{GroupLog, Place, Small};
-use crate::record::{self, BATCH_HEADER_BYTES, Kind, Record, SEGMENT_HEADER_BYTES};
+use crate::group::{GroupLog, GroupLogMeta, RecordLocation};
+use crate::record::{self, BATCH_HEADER_BYTES, SEGMENT_HEADER_BYTES, WalRecord, WalRecordKind};
 use crate::segments::{self, SegmentId, Segments};
 use crate::{GroupId, Options, Write};
 
@@ -31,26 +31,26 @@ const SHORT_BATCH_BYTES: usize = 64 << 10;
 const UNCLEARED_BATCHES: u32 = 16;
 
 /// A write with the state it was submitted in.
-pub(crate) struct Submitted {
+pub(crate) struct SubmittedWrite {
     pub(crate) log: GroupLog,
     pub(crate) write: Write,
     /// Truncations of the group before it.
     pub(crate) cuts: u64,
     /// Entries that are needed no more once it is durable.
-    pub(crate) gone: Vec<Place>,
+    pub(crate) gone: Vec<RecordLocation>,
 }
 
 /// What has been written of a group, which may be behind what readers see.
 #[derive(Default)]
-pub(crate) struct Written {
+pub(crate) struct WrittenGroupState {
     /// Number of the last record.
     pub(crate) number: u64,
-    pub(crate) small: Small,
+    pub(crate) small: GroupLogMeta,
     pub(crate) is_damaged: bool,
 }
 
 /// Writes batches. There is one per folder.
-pub(crate) struct Files {
+pub(crate) struct LogFiles {
     pub(crate) segments: Arc<Segments>,
     pub(crate) options: Options,
     pub(crate) current: SegmentId,
@@ -69,16 +69,16 @@ pub(crate) struct Files {
     /// first.
     pub(crate) spare: Vec<u8>,
     /// What has been written of each group.
-    pub(crate) groups: BTreeMap<GroupId, Written>,
+    pub(crate) groups: BTreeMap<GroupId, WrittenGroupState>,
     /// Entries that are needed no more once what has been written is durable.
-    pub(crate) gone: Vec<Place>,
+    pub(crate) gone: Vec<RecordLocation>,
     /// Whether the last batch is only a marker that all earlier ones are durable.
     pub(crate) is_marked: bool,
 }
 
-impl Files {
-    /// Writes a batch. It is durable after [`Files::sync`].
-    pub(crate) fn write(&mut self, writes: &[Submitted]) -> io::Result<()> {
+impl LogFiles {
+    /// Writes a batch. It is durable after [`LogFiles::sync`].
+    pub(crate) fn write(&mut self, writes: &[SubmittedWrite]) -> io::Result<()> {
         if self.at >= self.options.segment_bytes || probe::buggify!(SegmentEndsEarly) {
             self.roll()?;
         }
@@ -89,10 +89,10 @@ impl Files {
         }
         let at = self.write_batch(&records)?;
         for (record, log, cuts) in places {
-            let (record, offset): (&Record, usize) = (&records[record], at.1[record]);
+            let (record, offset): (&WalRecord, usize) = (&records[record], at.1[record]);
             let at = u32::try_from(at.0 + offset as u64).expect("segments are below 4 GiB");
             let length = u32::try_from(record.payload.len()).expect("checked when submitted");
-            let place = Place { segment: self.current, at, length };
+            let place = RecordLocation { segment: self.current, at, length };
             GroupLog::written(log, record.index, cuts, place);
             log.trim();
         }
@@ -102,8 +102,8 @@ impl Files {
 
     fn put<'a>(
         &mut self,
-        submitted: &'a Submitted,
-        records: &mut Vec<Record>,
+        submitted: &'a SubmittedWrite,
+        records: &mut Vec<WalRecord>,
         places: &mut Vec<(usize, &'a GroupLog, u64)>,
     ) {
         let group = submitted.log.group;
@@ -112,38 +112,42 @@ impl Files {
         let mut record = |kind, index, payload: &Bytes| {
             written.number = written.number.wrapping_add(1);
             let (number, payload) = (written.number, payload.clone());
-            records.push(Record { group, number, kind, index, payload });
+            records.push(WalRecord { group, number, kind, index, payload });
         };
         let nothing = Bytes::new();
         match &submitted.write {
             Write::Append { first, entries } => {
                 for (index, entry) in (*first..).zip(entries) {
-                    record(Kind::Entry, index, entry);
+                    record(WalRecordKind::Entry, index, entry);
                 }
                 let from = records.len() - entries.len();
                 let place = |it| (it, &submitted.log, submitted.cuts);
                 places.extend((from..records.len()).map(place));
             }
-            Write::Label(label) => record(Kind::Label, 0, label),
-            Write::Vote(vote) => record(Kind::Vote, 0, vote),
-            Write::Committed(committed) => record(Kind::Committed, 0, committed),
+            Write::Label(label) => record(WalRecordKind::Label, 0, label),
+            Write::Vote(vote) => record(WalRecordKind::Vote, 0, vote),
+            Write::Committed(committed) => record(WalRecordKind::Committed, 0, committed),
             Write::Truncate { after } => {
-                record(Kind::Truncate, after.map_or(0, |it| it.saturating_add(1)), &nothing);
+                record(
+                    WalRecordKind::Truncate,
+                    after.map_or(0, |it| it.saturating_add(1)),
+                    &nothing,
+                );
             }
-            Write::Purge { upto, mark } => record(Kind::Purge, *upto, mark),
+            Write::Purge { upto, mark } => record(WalRecordKind::Purge, *upto, mark),
             Write::Condemn => {
-                record(Kind::Checkpoint, 0, &DAMAGED);
+                record(WalRecordKind::Checkpoint, 0, &DAMAGED);
                 written.is_damaged = true;
             }
             Write::Reset => {
-                record(Kind::Reset, 0, &nothing);
+                record(WalRecordKind::Reset, 0, &nothing);
                 written.is_damaged = false;
             }
         }
     }
 
     /// Returns where the batch begins, and where in it each record does.
-    fn write_batch(&mut self, records: &[Record]) -> io::Result<(u64, Vec<usize>)> {
+    fn write_batch(&mut self, records: &[WalRecord]) -> io::Result<(u64, Vec<usize>)> {
         let spare = std::mem::take(&mut self.spare);
         let (bytes, places) = record::batch(spare, self.salt, self.batch.wrapping_add(1), records);
         let at = self.at;
@@ -203,7 +207,13 @@ impl Files {
             written.number = written.number.wrapping_add(1);
             let payload = if written.is_damaged { DAMAGED } else { written.small.encode() };
             let (group, number) = (*group, written.number);
-            records.push(Record { group, number, kind: Kind::Checkpoint, index: 0, payload });
+            records.push(WalRecord {
+                group,
+                number,
+                kind: WalRecordKind::Checkpoint,
+                index: 0,
+                payload,
+            });
         }
         self.write_batch(&records)?;
         self.file.sync()

@@ -16,13 +16,13 @@ pub type Choose<'a> = &'a mut dyn FnMut(u64) -> u64;
 
 /// A folder in memory. Clones share state.
 #[derive(Clone, Debug, Default)]
-pub struct MemoryFolder(Arc<Shared<Disk>>);
+pub struct MemoryFolder(Arc<Shared<MemoryFolderState>>);
 
 #[derive(Default)]
-struct Disk {
-    files: BTreeMap<String, Content>,
+struct MemoryFolderState {
+    files: BTreeMap<String, MemoryFileContent>,
     /// Files that were removed, and may be there again after a crash.
-    removed: BTreeMap<String, Content>,
+    removed: BTreeMap<String, MemoryFileContent>,
     capacity: Option<u64>,
     reserve: bool,
     failing_syncs: u32,
@@ -33,23 +33,23 @@ struct Disk {
 }
 
 #[derive(Clone, Default)]
-struct Content {
+struct MemoryFileContent {
     bytes: Vec<u8>,
     /// Everything before is durable, and never changes.
     durable: usize,
     /// Writes behind it that no fsync has covered, in order.
-    pending: Vec<Pending>,
+    pending: Vec<UnsyncedWrite>,
     /// What is on the disk where an fsync has failed. Reads get `bytes`, and later fsyncs do not write them.
     stale: BTreeMap<usize, u8>,
     /// What was there before the file was cut, until an fsync covers that.
-    uncut: Option<Box<Content>>,
+    uncut: Option<Box<MemoryFileContent>>,
     /// Whether the folder was synced since it was made.
     is_listed: bool,
 }
 
 /// A write that may be on the disk, or not.
 #[derive(Clone)]
-struct Pending {
+struct UnsyncedWrite {
     at: usize,
     bytes: Vec<u8>,
     /// The bytes that it overwrote.
@@ -125,7 +125,7 @@ impl MemoryFolder {
         for content in files.values_mut() {
             content.crash(choose);
         }
-        Self(Arc::new(Shared::new(Disk { files, ..Disk::default() })))
+        Self(Arc::new(Shared::new(MemoryFolderState { files, ..MemoryFolderState::default() })))
     }
 
     /// Simulates a process crash: halts the folder, and returns what the next process finds.
@@ -135,7 +135,11 @@ impl MemoryFolder {
             disk.is_halted = true;
             (disk.files.clone(), disk.removed.clone())
         });
-        Self(Arc::new(Shared::new(Disk { files, removed, ..Disk::default() })))
+        Self(Arc::new(Shared::new(MemoryFolderState {
+            files,
+            removed,
+            ..MemoryFolderState::default()
+        })))
     }
 
     /// Whether reads get bytes that a failed fsync has kept from the disk.
@@ -152,7 +156,7 @@ impl MemoryFolder {
             content.stale.clear();
             content.is_listed = true;
         }
-        Self(Arc::new(Shared::new(Disk { files, ..Disk::default() })))
+        Self(Arc::new(Shared::new(MemoryFolderState { files, ..MemoryFolderState::default() })))
     }
 
     /// Makes all further operations fail.
@@ -212,7 +216,7 @@ impl MemoryFolder {
     fn run<T>(
         &self,
         step: impl FnOnce() -> Step,
-        work: impl FnOnce(&mut Disk) -> io::Result<T>,
+        work: impl FnOnce(&mut MemoryFolderState) -> io::Result<T>,
     ) -> io::Result<T> {
         self.0.with(|disk| {
             disk.is_halted |= disk.left == Some(0);
@@ -228,12 +232,12 @@ impl MemoryFolder {
     }
 }
 
-impl Disk {
+impl MemoryFolderState {
     fn bytes(&self) -> u64 {
         self.files.values().map(|it| it.bytes.len() as u64).sum()
     }
 
-    fn content(&mut self, name: &str) -> io::Result<&mut Content> {
+    fn content(&mut self, name: &str) -> io::Result<&mut MemoryFileContent> {
         self.files.get_mut(name).ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
@@ -260,7 +264,7 @@ impl Disk {
     }
 }
 
-impl Content {
+impl MemoryFileContent {
     fn write(&mut self, at: usize, bytes: &[u8]) {
         let (length, end) = (self.bytes.len(), at + bytes.len());
         let mut before = self.bytes[at.min(length)..end.min(length)].to_vec();
@@ -270,7 +274,7 @@ impl Content {
             before[place - at] = byte;
         }
         self.put(at, bytes);
-        self.pending.push(Pending { at, bytes: bytes.to_vec(), before, length });
+        self.pending.push(UnsyncedWrite { at, bytes: bytes.to_vec(), before, length });
     }
 
     fn put(&mut self, at: usize, bytes: &[u8]) {

@@ -49,7 +49,7 @@ const TABLE_ROWS_MAX: usize = 65_536;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
-pub(crate) enum Kind {
+pub(crate) enum WalRecordKind {
     Entry = 1,
     Vote = 2,
     Committed = 3,
@@ -65,17 +65,17 @@ pub(crate) enum Kind {
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Record {
+pub(crate) struct WalRecord {
     pub(crate) group: GroupId,
     pub(crate) number: u64,
-    pub(crate) kind: Kind,
+    pub(crate) kind: WalRecordKind,
     pub(crate) index: u64,
     pub(crate) payload: Bytes,
 }
 
 /// Result of parsing a segment header.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Beginning {
+pub(crate) enum SegmentHeader {
     Ours(SegmentId),
     /// A later format.
     Newer(u32),
@@ -93,17 +93,17 @@ pub(crate) fn segment_header(number: SegmentId, salt: u32) -> Vec<u8> {
     bytes
 }
 
-pub(crate) fn beginning(bytes: &[u8]) -> Beginning {
+pub(crate) fn beginning(bytes: &[u8]) -> SegmentHeader {
     if bytes.len() < SEGMENT_HEADER_BYTES {
-        return Beginning::Broken;
+        return SegmentHeader::Broken;
     }
     let (checked, sum) = bytes[..SEGMENT_HEADER_BYTES].split_at(SEGMENT_HEADER_BYTES - 4);
     let is_sound = crc32c::crc32c(checked) == u32_at(sum, 0);
     match (checked.starts_with(SEGMENT_MAGIC), is_sound) {
-        (true, true) if u32_at(checked, 8) <= FORMAT => Beginning::Ours(u32_at(checked, 12)),
-        (true, true) => Beginning::Newer(u32_at(checked, 8)),
-        (false, true) => Beginning::Foreign,
-        (_, false) => Beginning::Broken,
+        (true, true) if u32_at(checked, 8) <= FORMAT => SegmentHeader::Ours(u32_at(checked, 12)),
+        (true, true) => SegmentHeader::Newer(u32_at(checked, 8)),
+        (false, true) => SegmentHeader::Foreign,
+        (_, false) => SegmentHeader::Broken,
     }
 }
 
@@ -114,7 +114,7 @@ pub(crate) fn salt(segment: &[u8]) -> u32 {
 
 /// A batch with its table.
 #[derive(Debug)]
-pub(crate) struct Batch {
+pub(crate) struct WalBatch {
     pub(crate) number: u64,
     pub(crate) table: Vec<(GroupId, u64)>,
     /// Where its records begin and end, from the beginning of the batch.
@@ -126,7 +126,7 @@ pub(crate) fn batch(
     mut bytes: Vec<u8>,
     salt: u32,
     number: u64,
-    records: &[Record],
+    records: &[WalRecord],
 ) -> (Vec<u8>, Vec<usize>) {
     let mut table = std::collections::BTreeMap::new();
     for record in records {
@@ -155,7 +155,7 @@ pub(crate) fn batch(
     (bytes, places)
 }
 
-fn put_record(to: &mut Vec<u8>, record: &Record) {
+fn put_record(to: &mut Vec<u8>, record: &WalRecord) {
     let begin = to.len();
     to.extend(record.group.to_le_bytes());
     to.extend(record.number.to_le_bytes());
@@ -170,7 +170,7 @@ fn put_record(to: &mut Vec<u8>, record: &Record) {
 
 /// The batch at the beginning of `bytes`, if a sound header with its table is there. Its records may
 /// be broken, or end before they should.
-pub(crate) fn read_batch(bytes: &[u8], salt: u32) -> Option<Batch> {
+pub(crate) fn read_batch(bytes: &[u8], salt: u32) -> Option<WalBatch> {
     if bytes.len() < BATCH_HEADER_BYTES || u32_at(bytes, 0) != BATCH_MAGIC {
         return None;
     }
@@ -187,7 +187,7 @@ pub(crate) fn read_batch(bytes: &[u8], salt: u32) -> Option<Batch> {
     };
     let begin = table_end + 4;
     let length = usize::try_from(u32_at(bytes, 12)).ok()?;
-    Some(Batch {
+    Some(WalBatch {
         number: u64_at(bytes, 4),
         table: (0..rows).map(row).collect(),
         records: begin..begin + length,
@@ -214,7 +214,7 @@ pub(crate) fn find_batch(bytes: &[u8], salt: u32) -> Option<usize> {
 }
 
 /// The record at the beginning of `bytes` and its length; none if it is broken or cut short.
-pub(crate) fn read_record(bytes: &Bytes) -> Option<(Record, usize)> {
+pub(crate) fn read_record(bytes: &Bytes) -> Option<(WalRecord, usize)> {
     let head = bytes.get(..RECORD_HEADER_BYTES)?;
     let length = usize::try_from(u32_at(head, 21)).ok()?;
     let end = RECORD_HEADER_BYTES.checked_add(length)?;
@@ -222,7 +222,7 @@ pub(crate) fn read_record(bytes: &Bytes) -> Option<(Record, usize)> {
     let checksum = crc32c::crc32c_append(crc32c::crc32c(&head[..25]), payload);
     let is_sound = checksum == u32_at(head, 25) || probe::mutant!(ChecksumUnchecked);
     let kind = kind(head[12]).filter(|_| is_sound)?;
-    let record = Record {
+    let record = WalRecord {
         group: u32_at(head, 0),
         number: u64_at(head, 4),
         kind,
@@ -232,8 +232,8 @@ pub(crate) fn read_record(bytes: &Bytes) -> Option<(Record, usize)> {
     Some((record, end))
 }
 
-fn kind(number: u8) -> Option<Kind> {
-    use Kind::{Checkpoint, Committed, Entry, Label, Purge, Reset, Truncate, Vote};
+fn kind(number: u8) -> Option<WalRecordKind> {
+    use WalRecordKind::{Checkpoint, Committed, Entry, Label, Purge, Reset, Truncate, Vote};
     let all = [Entry, Vote, Committed, Truncate, Purge, Reset, Checkpoint, Label];
     all.into_iter().find(|it| *it as u8 == number)
 }
@@ -250,15 +250,18 @@ fn u64_at(bytes: &[u8], at: usize) -> u64 {
 mod tests {
     use super::*;
 
-    fn records() -> Vec<Record> {
-        let record = |(number, kind): (u64, Kind)| Record {
+    fn records() -> Vec<WalRecord> {
+        let record = |(number, kind): (u64, WalRecordKind)| WalRecord {
             group: u32::try_from(number % 2).unwrap(),
             number,
             kind,
             index: 10 * number,
             payload: vec![7; usize::try_from(number).unwrap()].into(),
         };
-        (0..).zip([Kind::Vote, Kind::Entry, Kind::Checkpoint]).map(record).collect()
+        (0..)
+            .zip([WalRecordKind::Vote, WalRecordKind::Entry, WalRecordKind::Checkpoint])
+            .map(record)
+            .collect()
     }
 
     #[test]
@@ -292,9 +295,9 @@ mod tests {
     fn segments_begin_as_ours() {
         let mut bytes = segment_header(5, 3);
         assert_eq!(salt(&bytes), 3);
-        assert_eq!(beginning(&bytes), Beginning::Ours(5));
+        assert_eq!(beginning(&bytes), SegmentHeader::Ours(5));
         bytes[9] ^= 1;
-        assert_eq!(beginning(&bytes), Beginning::Broken);
-        assert_eq!(beginning(&bytes[..20]), Beginning::Broken);
+        assert_eq!(beginning(&bytes), SegmentHeader::Broken);
+        assert_eq!(beginning(&bytes[..20]), SegmentHeader::Broken);
     }
 }

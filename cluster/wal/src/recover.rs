@@ -8,16 +8,18 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::folder::{File, Folder};
-use crate::group::{GroupLog, Place, Small, State, Tails};
-use crate::log::{DAMAGED, Files, Written, is_full};
-use crate::record::{self, Batch, Beginning, Kind, Record, SEGMENT_HEADER_BYTES};
+use crate::group::{GroupLog, GroupLogMeta, GroupLogState, RecordLocation, Tails};
+use crate::log::{DAMAGED, LogFiles, WrittenGroupState, is_full};
+use crate::record::{
+    self, SEGMENT_HEADER_BYTES, SegmentHeader, WalBatch, WalRecord, WalRecordKind,
+};
 use crate::segments::{self, SegmentId, Segments};
 use crate::shared::Shared;
 use crate::{Damage, GroupId, LOST, LogError, Options, Recovered, Write};
 
 /// State of a recovery in progress.
-pub(crate) struct Recovery {
-    groups: BTreeMap<GroupId, Reading>,
+pub(crate) struct WalRecovery {
+    groups: BTreeMap<GroupId, RecoveringGroup>,
     /// Number of the last batch.
     batch: Option<u64>,
     recovered: Recovered,
@@ -27,8 +29,8 @@ pub(crate) struct Recovery {
 }
 
 #[derive(Default)]
-struct Reading {
-    state: State,
+struct RecoveringGroup {
+    state: GroupLogState,
     number: u64,
     is_known: bool,
     /// Where its last record was.
@@ -41,7 +43,7 @@ struct Reading {
 }
 
 /// The position at which appending resumes.
-struct End {
+struct AppendPosition {
     segment: SegmentId,
     file: Arc<dyn File>,
     at: u64,
@@ -53,7 +55,7 @@ struct End {
     last_batch: Bytes,
 }
 
-impl End {
+impl AppendPosition {
     /// Makes the last batch durable; all before it are. It is written again, because after a failed fsync Linux keeps
     /// its pages in the cache as if they were on the disk, and the next fsync succeeds without writing them.
     fn make_durable(&self, folder: &dyn Folder) -> io::Result<()> {
@@ -81,10 +83,10 @@ impl End {
 }
 
 /// An open log: its files, its groups, their caches, and the result of recovery.
-pub(crate) type Opened = (Files, BTreeMap<GroupId, GroupLog>, Arc<Tails>, Recovered);
+pub(crate) type OpenedLog = (LogFiles, BTreeMap<GroupId, GroupLog>, Arc<Tails>, Recovered);
 
 /// Opens the log of a folder.
-pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<Opened, LogError> {
+pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<OpenedLog, LogError> {
     let segments = Arc::new(Segments::new(Arc::clone(folder)));
     let (recovery, end) = read(&segments)?;
     if let Some(end) = end.as_ref().filter(|_| recovery.unbegun.is_none()) {
@@ -98,7 +100,7 @@ pub fn salvage(
     folder: Arc<dyn Folder>,
 ) -> Result<(BTreeMap<GroupId, GroupLog>, Recovered), LogError> {
     let segments = Arc::new(Segments::new(folder));
-    let (Recovery { groups, mut recovered, .. }, _) = read(&segments)?;
+    let (WalRecovery { groups, mut recovered, .. }, _) = read(&segments)?;
     let (tails, mut logs) = (Arc::new(Tails { used: 0.into(), max: 0 }), BTreeMap::new());
     for (group, mut reading) in groups.into_iter().filter(|it| it.0 != LOST) {
         reading.conclude();
@@ -113,8 +115,8 @@ pub fn salvage(
 }
 
 /// Reads all segments, and finds where the log ends.
-fn read(segments: &Segments) -> Result<(Recovery, Option<End>), LogError> {
-    let mut recovery = Recovery {
+fn read(segments: &Segments) -> Result<(WalRecovery, Option<AppendPosition>), LogError> {
+    let mut recovery = WalRecovery {
         groups: BTreeMap::new(),
         batch: None,
         recovered: Recovered::default(),
@@ -136,14 +138,14 @@ fn read(segments: &Segments) -> Result<(Recovery, Option<End>), LogError> {
     Ok((recovery, end))
 }
 
-impl Recovery {
+impl WalRecovery {
     /// Reads a segment. Returns where it ends; none if it is the last one and has no batch yet.
     fn segment(
         &mut self,
         segments: &Segments,
         id: SegmentId,
         is_last: bool,
-    ) -> Result<Option<End>, LogError> {
+    ) -> Result<Option<AppendPosition>, LogError> {
         let name = segments::name(id);
         let file: Arc<dyn File> = segments.folder.open(&name)?.into();
         let length =
@@ -153,12 +155,12 @@ impl Recovery {
         bytes.truncate(read);
         let (salt, bytes) = (record::salt(&bytes), Bytes::from(bytes));
         let is_damaged = match record::beginning(&bytes) {
-            Beginning::Ours(number) if number == id => false,
-            Beginning::Newer(version) => return Err(LogError::Newer { file: name, version }),
-            Beginning::Foreign | Beginning::Ours(_) => return Err(LogError::Foreign(name)),
+            SegmentHeader::Ours(number) if number == id => false,
+            SegmentHeader::Newer(version) => return Err(LogError::Newer { file: name, version }),
+            SegmentHeader::Foreign | SegmentHeader::Ours(_) => return Err(LogError::Foreign(name)),
             // Nothing is written behind a header that is not durable.
-            Beginning::Broken if is_last && written(&bytes) <= SEGMENT_HEADER_BYTES => false,
-            Beginning::Broken => {
+            SegmentHeader::Broken if is_last && written(&bytes) <= SEGMENT_HEADER_BYTES => false,
+            SegmentHeader::Broken => {
                 self.suspect_all(id, 0, "the segment header is damaged");
                 true
             }
@@ -175,7 +177,15 @@ impl Recovery {
         self.recovered.segments += 1;
         self.recovered.bytes += at as u64;
         let (at, length) = (at as u64, bytes.len() as u64);
-        Ok(Some(End { segment: id, file, at, length, has_rest: rest > 0, salt, last_batch }))
+        Ok(Some(AppendPosition {
+            segment: id,
+            file,
+            at,
+            length,
+            has_rest: rest > 0,
+            salt,
+            last_batch,
+        }))
     }
 
     /// Reads the batches of a segment. Returns where the last one is that is kept.
@@ -214,8 +224,8 @@ impl Recovery {
 
     fn take(
         &mut self,
-        batch: &Batch,
-        records: Vec<(Record, usize)>,
+        batch: &WalBatch,
+        records: Vec<(WalRecord, usize)>,
         id: SegmentId,
         at: usize,
         is_whole: bool,
@@ -227,7 +237,7 @@ impl Recovery {
         for (record, offset) in records {
             let at = u32::try_from(offset).expect("segments are below 4 GiB");
             let length = u32::try_from(record.payload.len()).expect("bounded by its field");
-            self.record(record, Place { segment: id, at, length });
+            self.record(record, RecordLocation { segment: id, at, length });
         }
         if is_whole {
             return;
@@ -242,15 +252,15 @@ impl Recovery {
         }
     }
 
-    fn record(&mut self, record: Record, place: Place) {
+    fn record(&mut self, record: WalRecord, place: RecordLocation) {
         self.recovered.records += 1;
         let is_oldest = self.is_first_segment;
         let reading = self.groups.entry(record.group).or_default();
         let begins = !reading.is_known
-            && (record.number == 1 || is_oldest && record.kind == Kind::Checkpoint);
+            && (record.number == 1 || is_oldest && record.kind == WalRecordKind::Checkpoint);
         let is_next = reading.is_known && record.number == reading.number.wrapping_add(1);
         // Earlier segments may be removed, so each segment has to record the preceding state itself.
-        let is_said = reading.segment == place.segment || record.kind == Kind::Checkpoint;
+        let is_said = reading.segment == place.segment || record.kind == WalRecordKind::Checkpoint;
         if !(begins || is_next && is_said) {
             let found =
                 damage(place.segment, place.at as usize, "records before this one are missing");
@@ -273,9 +283,9 @@ impl Recovery {
     fn finish(
         mut self,
         segments: Arc<Segments>,
-        end: Option<End>,
+        end: Option<AppendPosition>,
         options: &Options,
-    ) -> Result<Opened, LogError> {
+    ) -> Result<OpenedLog, LogError> {
         if let Some(found) = self.recovered.damage.first() {
             self.groups.entry(LOST).or_default().damaged(found);
         }
@@ -294,13 +304,13 @@ impl Recovery {
                 segments.hold(place.segment);
             }
             let (number, small) = (reading.number, reading.state.small.clone());
-            written.insert(group, Written { number, small, is_damaged });
+            written.insert(group, WrittenGroupState { number, small, is_damaged });
             let (state, segments) = (Arc::new(Shared::new(reading.state)), Arc::clone(&segments));
             groups.insert(group, GroupLog { group, state, segments, tails: Arc::clone(&tails) });
         }
         probe::sometimes!(TornTailCut, self.recovered.cut_bytes > 0);
         probe::sometimes!(RottenByteFound, !self.recovered.damage.is_empty());
-        let mut files = Files {
+        let mut files = LogFiles {
             segments,
             options: *options,
             current: 0,
@@ -321,7 +331,12 @@ impl Recovery {
 
     /// Resumes at the end of the log. Damage that no checkpoint records yet is first noted in a new segment: the bytes
     /// that are then cut or removed may be the only evidence that earlier data was durable.
-    fn go_on(&self, files: &mut Files, end: Option<End>, is_noted: bool) -> io::Result<()> {
+    fn go_on(
+        &self,
+        files: &mut LogFiles,
+        end: Option<AppendPosition>,
+        is_noted: bool,
+    ) -> io::Result<()> {
         if let Some(end) = &end {
             (files.current, files.file) = (end.segment, Arc::clone(&end.file));
             (files.at, files.salt) = (end.at, end.salt);
@@ -341,25 +356,25 @@ impl Recovery {
     }
 }
 
-impl Reading {
+impl RecoveringGroup {
     fn damaged(&mut self, found: &Damage) {
         self.damage.get_or_insert_with(|| found.clone());
     }
 
-    fn apply(&mut self, record: Record, place: Place, begins: bool) {
-        let Record { kind, index, payload, .. } = record;
+    fn apply(&mut self, record: WalRecord, place: RecordLocation, begins: bool) {
+        let WalRecord { kind, index, payload, .. } = record;
         let write = match kind {
-            Kind::Entry => Write::Append { first: index, entries: vec![Bytes::new()] },
-            Kind::Label => Write::Label(payload),
-            Kind::Vote => Write::Vote(payload),
-            Kind::Committed => Write::Committed(payload),
-            Kind::Truncate => Write::Truncate { after: index.checked_sub(1) },
-            Kind::Purge => Write::Purge { upto: index, mark: payload },
-            Kind::Reset => {
+            WalRecordKind::Entry => Write::Append { first: index, entries: vec![Bytes::new()] },
+            WalRecordKind::Label => Write::Label(payload),
+            WalRecordKind::Vote => Write::Vote(payload),
+            WalRecordKind::Committed => Write::Committed(payload),
+            WalRecordKind::Truncate => Write::Truncate { after: index.checked_sub(1) },
+            WalRecordKind::Purge => Write::Purge { upto: index, mark: payload },
+            WalRecordKind::Reset => {
                 (self.damage, self.is_noted) = (None, false);
                 Write::Reset
             }
-            Kind::Checkpoint => return self.checkpoint(payload, place, begins),
+            WalRecordKind::Checkpoint => return self.checkpoint(payload, place, begins),
         };
         if self.damage.is_some() {
             return;
@@ -369,20 +384,20 @@ impl Reading {
             return self.damaged(&damage(place.segment, place.at as usize, what));
         }
         self.state.apply(&write);
-        if kind == Kind::Entry {
+        if kind == WalRecordKind::Entry {
             *self.state.places.back_mut().expect("just added") = place;
             // Read again from the segment when it is needed.
             self.state.forget(usize::MAX);
         }
     }
 
-    fn checkpoint(&mut self, payload: Bytes, place: Place, begins: bool) {
+    fn checkpoint(&mut self, payload: Bytes, place: RecordLocation, begins: bool) {
         let found = |what| damage(place.segment, place.at as usize, what);
         self.is_noted = payload == DAMAGED;
         if payload == DAMAGED {
             return self.damaged(&found("it was damaged before"));
         }
-        let Some(small) = Small::decode(payload) else {
+        let Some(small) = GroupLogMeta::decode(payload) else {
             return self.damaged(&found("the checkpoint is damaged"));
         };
         if begins {
@@ -415,7 +430,7 @@ fn damage(id: SegmentId, at: usize, what: &str) -> Damage {
 
 /// The records of a batch and where they begin in the segment, as far as they are sound; and whether
 /// all are.
-fn read_records(bytes: &Bytes, at: usize, batch: &Batch) -> (Vec<(Record, usize)>, bool) {
+fn read_records(bytes: &Bytes, at: usize, batch: &WalBatch) -> (Vec<(WalRecord, usize)>, bool) {
     let end = (at + batch.records.end).min(bytes.len());
     let (mut next, mut records) = (at + batch.records.start, Vec::new());
     while next < end {

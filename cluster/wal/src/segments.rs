@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use crate::folder::{File, Folder};
-use crate::group::Place;
+use crate::group::RecordLocation;
 use crate::shared::Shared;
 
 /// Number of a segment. Numbers start at 1 and are never reused.
@@ -55,7 +55,7 @@ impl Segments {
     }
 
     /// Releases obsolete entries.
-    pub(crate) fn free(&self, places: Vec<Place>) {
+    pub(crate) fn free(&self, places: Vec<RecordLocation>) {
         if places.is_empty() {
             return;
         }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use actors::posts::api::PublicFeed;
-use demo::{Script, Target};
+use demo::{DemoCluster, DemoScript};
 use entity::Setting;
 use gateway::part::Part;
 use gateway::plugin::DevCluster;
@@ -18,7 +18,7 @@ pub(crate) const DEMO: Demo = Demo {
     help: "Creates fictional accounts with a week of posts and chats, and sample data in the other systems",
     // Visitors without an account see the posts.
     settings: &[(PublicFeed::NAME, 1)],
-    age: || Script::built_in().age(),
+    age: || DemoScript::built_in().age(),
     prepare,
     write: |target| Box::pin(write(target)),
 };
@@ -57,13 +57,13 @@ async fn write(
     DemoTarget { address, token, config, data, lag }: DemoTarget<'_>,
 ) -> Result<(), CommandError> {
     writeln!(io::stdout(), "Writing the demo takes some seconds.")?;
-    let mut script = Script::built_in();
+    let mut script = DemoScript::built_in();
     if let Err(why) = Video::read(config)?.check_worker().await {
         writeln!(io::stdout(), "The demo leaves out its video: {why}.")?;
         script.remove_videos();
     }
     let backups = std::path::absolute(data.join("backups"))?;
-    let target = Target { address, token, backups: &backups };
+    let target = DemoCluster { address, token, backups: &backups };
     fs::write(data.join(ADDRESS_FILE), target.socket().to_string())?;
     let played = demo::play(&script, target, async |age| lag.reduce_to(age).await).await;
     lag.reduce_to(Duration::ZERO).await;

@@ -20,7 +20,7 @@ use server::commands::recover::Recover;
 use tokio::runtime::Runtime;
 
 use crate::App;
-use crate::grammar::tree::{Action, Tree, missing_verb};
+use crate::grammar::tree::{CommandTree, VerbAction, missing_verb};
 use crate::help::ProgramName;
 
 const EXAMPLES: &str = "\
@@ -67,7 +67,7 @@ pub(crate) fn shown(app: App, mut plugins: Contents) -> Result<Command, BoxError
     let (root, commands, nouns) = (root(&app), define(&app, &plugins)?, take(&mut plugins.nouns));
     let verbs = take(&mut plugins.verbs);
     let program = app.assemble(plugins)?;
-    let tree = Tree::new(root, &commands, &nouns, &verbs, program.services());
+    let tree = CommandTree::new(root, &commands, &nouns, &verbs, program.services());
     Ok(ProgramName::of(&commands, &nouns).in_help(tree.definition))
 }
 
@@ -110,8 +110,8 @@ async fn dispatch_verb(
     let named: Vec<_> = nouns.iter().copied().filter(|it| first == it.name).collect();
     let is_named = !named.is_empty() || commands.find_subcommand(&first).is_some();
     let needed = if is_named { &named } else { &nouns };
-    let Tree { definition, actions } =
-        Tree::new(root, &commands, needed, &verbs, program.services());
+    let CommandTree { definition, actions } =
+        CommandTree::new(root, &commands, needed, &verbs, program.services());
     let mut definition = ProgramName::of(&commands, &nouns).in_help(definition);
 
     let line = definition.try_get_matches_from_mut(std::env::args_os()).unwrap_or_else(|error| {
@@ -131,8 +131,8 @@ async fn dispatch_verb(
     }
     let Some((verb, arguments)) = given.subcommand() else { refusal.exit() };
     match actions.get(&(noun, verb.to_owned())) {
-        Some(Action::Route(route)) => route.run(arguments).await,
-        Some(Action::Plugin(verbs)) => {
+        Some(VerbAction::Route(route)) => route.run(arguments).await,
+        Some(VerbAction::Plugin(verbs)) => {
             umask(OWNER_ONLY);
             (verbs.run)(given).await
         }

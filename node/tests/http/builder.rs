@@ -14,7 +14,7 @@ use config::Config;
 use rig::{Rig, ask, quick};
 use roost::prelude::*;
 use roost::{App, Plugin};
-use server::launch::{Begin, Serving};
+use server::launch::{ServingNode, StartMode};
 use testkit::{ROOT, folder};
 
 #[data]
@@ -214,9 +214,9 @@ fn a_path_that_is_taken_or_malformed_ends_the_start() {
         let route = Route::command::<Add>(Method::Post, path, Of::Only("a"));
         let program = tally().service(Service::new("other").route(route)).program().unwrap();
         let config = Config { data: folder(&format!("route-invalid-{at}")), ..plain() };
-        let begin = Begin { restore: None, waits: &|what| panic!("{what}") };
-        let started = Serving::start(&config, &Secret::random(), program, begin);
-        let error = started.map(Serving::stop).expect_err(path).to_string();
+        let begin = StartMode { restore: None, waits: &|what| panic!("{what}") };
+        let started = ServingNode::start(&config, &Secret::random(), program, begin);
+        let error = started.map(ServingNode::stop).expect_err(path).to_string();
         assert!(error.starts_with("route_invalid") && error.contains(path), "{error}");
     }
 }

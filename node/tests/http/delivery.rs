@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rig::{Rig, User, ask, quick, rig};
 use senders::sink::{Received, Reply, Sink};
 use serde_json::{Value, json};
-use tasks::{Drift, NodeContext, Shared};
+use tasks::{ClockDrift, NodeContext, Shared};
 use testkit::{folder, matching};
 
 use crate::socket::Socket;
@@ -59,7 +59,7 @@ async fn until(rig: &Rig, user: &User, path: &str, is_right: impl Fn(&Value) -> 
 
 #[tokio::test]
 async fn a_new_follower_is_told_to_browsers_that_are_there() {
-    let context = NodeContext::new(1, Drift::default());
+    let context = NodeContext::new(1, ClockDrift::default());
     let (rig, sink, received) = pushing(&context).await;
     let key = rig.send(ask("GET /v2/notifications/web-push-key")).await.json();
     assert_eq!(key["key"].as_str().map(str::len), Some(87), "{key}");
@@ -99,7 +99,7 @@ async fn a_channel_without_settings_says_so() {
 
 #[tokio::test]
 async fn a_push_that_waits_for_its_next_attempt_ends_with_its_post() {
-    let context = NodeContext::new(1, Drift::default());
+    let context = NodeContext::new(1, ClockDrift::default());
     let (rig, sink, _) = pushing(&context).await;
     let (alice, benno) = (rig.register("alice").await, rig.register("benno").await);
     register(&rig, &alice, browser(&(sink.url() + "/busy"))).await;
@@ -119,7 +119,7 @@ async fn a_push_that_waits_for_its_next_attempt_ends_with_its_post() {
 
 #[tokio::test]
 async fn one_trace_shows_a_post_from_its_request_to_the_socket_and_the_push() {
-    let context = NodeContext::new(1, Drift::default());
+    let context = NodeContext::new(1, ClockDrift::default());
     let (rig, sink, _) = pushing(&context).await;
     let (alice, benno) = (rig.register("alice").await, rig.register("benno").await);
     register(&rig, &alice, browser(&(sink.url() + "/there"))).await;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use bench::import::{Import, ImportError};
 use client::api::ApiError;
 use rig::{Rig, ask, quick, rig};
-use testkit::feeds::{Expected, Imported, next, real_data, tokens};
+use testkit::feeds::{ExpectedFeeds, ImportedData, next, real_data, tokens};
 use testkit::{TIMEOUT, by_day_or_night, folder, matching, until_within};
 
 fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> Import {
@@ -45,8 +45,8 @@ async fn feed(rig: &Rig, token: &str) -> BTreeMap<String, Vec<String>> {
 }
 
 /// Compares every feed with what it should hold, and tells that; waits for deliveries under way.
-async fn check(rig: &Rig, import: &Import) -> Expected {
-    let expected = Expected::of(&Imported {
+async fn check(rig: &Rig, import: &Import) -> ExpectedFeeds {
+    let expected = ExpectedFeeds::of(&ImportedData {
         follows: import.follows.clone(),
         posts: import.posts.clone(),
         seed: import.seed,
@@ -58,7 +58,7 @@ async fn check(rig: &Rig, import: &Import) -> Expected {
 }
 
 /// Compares the feed of each person, in the order of the tokens.
-async fn compare(rig: &Rig, expected: &Expected, tokens: &[String]) {
+async fn compare(rig: &Rig, expected: &ExpectedFeeds, tokens: &[String]) {
     assert_eq!(tokens.len(), expected.follows.len());
     let timeout = TIMEOUT * by_day_or_night(1, 20);
     for (reader, token) in expected.follows.keys().zip(tokens) {
@@ -134,7 +134,12 @@ async fn import_and_change(rig: &Rig, import: &Import, changes: usize) {
 }
 
 /// Random people follow others, or cease to if they did.
-async fn change_follows(rig: &Rig, expected: &mut Expected, tokens: &[String], changes: usize) {
+async fn change_follows(
+    rig: &Rig,
+    expected: &mut ExpectedFeeds,
+    tokens: &[String],
+    changes: usize,
+) {
     let people: Vec<String> = expected.follows.keys().cloned().collect();
     let mut users = BTreeMap::new();
     let mut chance = 11;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use config::Config;
 use rig::{Rig, ask, quick};
 use serde_json::json;
-use testkit::{Scans, browse, flat_jpeg, folder, jpeg_segment, media_worker};
+use testkit::{JpegScanLayout, browse, flat_jpeg, folder, jpeg_segment, media_worker};
 use tokio::process::Command;
 
 use crate::files::{address, fetch, fetch_as, make_public, photo, processed};
@@ -101,13 +101,13 @@ async fn pictures_in_other_formats_are_shown_without_their_metadata() {
     let ann = rig.register("ann").await;
     let (components, place) = ([(2, 120), (1, 94), (1, 185)], jpeg_segment(0xfe, b"SECRET PLACE"));
     let jpeg = |scans| flat_jpeg((32, 16), &components, scans, &place);
-    let whole = jpeg(Scans::One);
+    let whole = jpeg(JpegScanLayout::One);
     let files = [
         ("a.avif", written("a.avif", "1").await),
         ("a.tiff", written("a.tiff", "1").await),
         ("a.bmp", written("a.bmp", "1").await),
         ("a.apng", written("a.apng", "3").await),
-        ("three-scans.jpg", jpeg(Scans::PerComponent)),
+        ("three-scans.jpg", jpeg(JpegScanLayout::PerComponent)),
         ("no-end.jpg", whole[..whole.len() - 2].to_vec()),
     ];
     for (name, bytes) in files {

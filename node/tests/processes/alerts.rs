@@ -4,7 +4,7 @@ use std::sync::mpsc::channel;
 
 use senders::sink::{Reply, Sink};
 use serde_json::{Value, json};
-use tasks::{Drift, NodeContext};
+use tasks::{ClockDrift, NodeContext};
 use testkit::http::ask;
 use testkit::{TIMEOUT, folder, wait_until};
 use tokio::runtime::Runtime;
@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 fn a_dead_node_makes_one_alert_and_one_resolution() {
     let (runtime, (sender, posts)) = (Runtime::new().expect("a runtime"), channel());
     let hook = runtime.block_on(async {
-        let context = NodeContext::new(0, Drift::default());
+        let context = NodeContext::new(0, ClockDrift::default());
         Sink::start(&context, move |it| sender.send(it.body).ok().map(|()| Reply::status(200)))
             .await
     });

@@ -8,7 +8,7 @@ use std::process::{Child, ExitStatus, Stdio};
 use std::time::Duration;
 
 use serde::Deserialize;
-use testkit::local_cluster::{Process, Signal, command};
+use testkit::local_cluster::{OwnedProcess, Signal, command};
 use testkit::{folder, program, tool, wait_until};
 
 /// What each case of `durable` tells.
@@ -20,7 +20,7 @@ const BENCH_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// A bench that runs. It ends with the test.
 struct Bench {
-    process: Process,
+    process: OwnedProcess,
     /// Where it has its temporary files.
     folder: PathBuf,
 }
@@ -47,7 +47,7 @@ impl Bench {
         let (folder, mut command) = (folder(name), command(program("roost-bench")));
         command.args(arguments);
         command.env("TMPDIR", &folder).stdout(Stdio::piped()).stderr(Stdio::piped());
-        Self { process: Process(command.spawn().expect("it starts")), folder }
+        Self { process: OwnedProcess(command.spawn().expect("it starts")), folder }
     }
 
     /// What it has in the folder.

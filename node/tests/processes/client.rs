@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::http::response::Parts;
 use axum::http::{Method, Response};
-use chaos::client::{Call, Client as Http};
+use chaos::client::{ChaosClient as Http, ChaosRequest};
 use reqwest::RequestBuilder;
 use serde_json::Value;
 use testkit::TIMEOUT;
@@ -84,7 +84,8 @@ impl Client {
 
     /// Asks one node once, as a part of a trace.
     pub(crate) async fn ask(&self, uri: &str, traceparent: &str) -> (Parts, Value) {
-        let request = self.http.request(uri, &Call::get("")).header("traceparent", traceparent);
+        let request =
+            self.http.request(uri, &ChaosRequest::get("")).header("traceparent", traceparent);
         attempt(request.timeout(TIMEOUT)).await.expect("it answers")
     }
 
@@ -102,7 +103,8 @@ impl Client {
         body: &Value,
     ) -> Result<(u16, Value), String> {
         let key = if body.is_null() { "" } else { key }.to_owned();
-        let call = Call { method: method.clone(), path: path.to_owned(), key, body: body.clone() };
+        let call =
+            ChaosRequest { method: method.clone(), path: path.to_owned(), key, body: body.clone() };
         let (head, body) = attempt(self.http.request(url, &call).timeout(ATTEMPT_MAX)).await?;
         match body["code"].as_str() {
             Some(code) if TRANSIENT.contains(&code) => Err(code.to_owned()),

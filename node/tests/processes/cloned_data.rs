@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Command;
 
-use testkit::local_cluster::{Process, Signal};
+use testkit::local_cluster::{OwnedProcess, Signal};
 use testkit::wait_until;
 
 use crate::cluster::Cluster;
@@ -15,7 +15,7 @@ const POSTS: usize = 100;
 
 /// A process that says that it is the second node. It ends with this.
 struct Double {
-    process: Process,
+    process: OwnedProcess,
     url: String,
     log: String,
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use chaos::faults::FAULTS;
-use chaos::run::{Plan, run};
+use chaos::run::{ChaosPlan, run};
 use chaos::wires;
 use testkit::{folder, program, skip, variable};
 use tokio::sync::watch;
@@ -42,7 +42,7 @@ fn nodes_that_are_cut_off_lose_nothing_and_say_nothing_that_is_old() {
 /// Injects a fault into a cluster, and checks what is left.
 fn inject(name: &str) {
     let fault = FAULTS.iter().find(|it| it.name == name).expect("there is such a fault");
-    let plan = Plan {
+    let plan = ChaosPlan {
         roost: program("roost"),
         folder: folder(&format!("fault-{name}")),
         faults: vec![fault],

@@ -5,12 +5,12 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 
 use serde_json::Value;
-use testkit::local_cluster::Process;
+use testkit::local_cluster::OwnedProcess;
 use testkit::{ROOT, TIMEOUT, tool};
 
 /// A client of others, as a process.
 pub(crate) struct Follower {
-    process: Process,
+    process: OwnedProcess,
     said: Receiver<Value>,
     /// Everything that it has said.
     pub(crate) heard: Vec<Value>,
@@ -34,7 +34,7 @@ impl Follower {
             }
         };
         std::thread::Builder::new().spawn(listen).expect("the system has threads");
-        Some(Self { process: Process(child), said, heard: Vec::new() })
+        Some(Self { process: OwnedProcess(child), said, heard: Vec::new() })
     }
 
     /// Listens until it has said this.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use serde_json::Value;
-use testkit::feeds::{Expected, Imported, real_data, tokens};
+use testkit::feeds::{ExpectedFeeds, ImportedData, real_data, tokens};
 use testkit::{program, until};
 use tokio::process::{Child, Command};
 use tokio::runtime::Builder;
@@ -27,7 +27,7 @@ const LATE: Duration = Duration::from_millis(30);
 
 /// An import with what it is run with.
 struct Import {
-    what: Imported,
+    what: ImportedData,
     state: PathBuf,
     concurrency: &'static str,
     /// How late answers come.
@@ -61,7 +61,7 @@ impl Import {
     /// Kills every node once: one while accounts are made, one while people follow each other, one while
     /// they publish.
     async fn kill(&self, cluster: &mut Cluster, fronts: &[Balancer], import: &mut Child) {
-        let expected = Expected::of(&self.what);
+        let expected = ExpectedFeeds::of(&self.what);
         let people = expected.follows.len();
         let follows: usize = expected.follows.values().map(BTreeSet::len).sum();
         for (node, (accounts_min, follows_min)) in
@@ -95,7 +95,7 @@ impl Import {
         assert!(import.wait().await.expect("it is ours").success());
         let mut again = self.start(&places.join(","), &["--verify"]);
         assert!(again.wait().await.expect("it is ours").success());
-        check(&cluster, &Expected::of(&self.what), &tokens(&self.state)).await;
+        check(&cluster, &ExpectedFeeds::of(&self.what), &tokens(&self.state)).await;
     }
 }
 
@@ -125,7 +125,7 @@ async fn feed(client: &Client, urls: &[String], first: usize) -> Vec<(String, St
 
 /// Compares every feed with what it should hold: nothing missing, nothing twice, nothing foreign, and the
 /// posts of each author in their order.
-async fn check(cluster: &Cluster, expected: &Expected, tokens: &[String]) {
+async fn check(cluster: &Cluster, expected: &ExpectedFeeds, tokens: &[String]) {
     assert_eq!(tokens.len(), expected.follows.len());
     let urls = cluster.urls();
     let (_places, known) = watch::channel(urls.clone());
@@ -157,7 +157,7 @@ fn folder() -> PathBuf {
 }
 
 /// A ring of people with some chords, and one whom everybody follows: too many for posts to be pushed.
-fn town(folder: &Path) -> Imported {
+fn town(folder: &Path) -> ImportedData {
     const PEOPLE: u64 = 270;
     let [follows, posts] = ["town.txt", "town.csv"].map(|it| folder.join(it));
     let mut edges = String::new();
@@ -169,7 +169,7 @@ fn town(folder: &Path) -> Imported {
     let rows = (0..800).map(|row| format!("\"글 {row}, with a comma\",x\n"));
     fs::write(&posts, rows.fold("post,reply\n".to_owned(), |all, row| all + &row))
         .expect("the folder is ours");
-    Imported { follows, posts, seed: 7, people_max: usize::MAX, posts_max: usize::MAX }
+    ImportedData { follows, posts, seed: 7, people_max: usize::MAX, posts_max: usize::MAX }
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn an_import_of_real_data_outlives_every_node() {
     run(
         "imported-real",
         &Import {
-            what: Imported { follows, posts, seed: 7, people_max, posts_max },
+            what: ImportedData { follows, posts, seed: 7, people_max, posts_max },
             state: folder().join("real.jsonl"),
             concurrency: "32",
             late: Duration::ZERO,

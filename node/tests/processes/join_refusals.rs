@@ -4,7 +4,7 @@ use std::fs;
 use std::net::{TcpListener, UdpSocket};
 use std::path::PathBuf;
 
-use testkit::local_cluster::{Process, command};
+use testkit::local_cluster::{OwnedProcess, command};
 use testkit::{folder, program, wait_until};
 
 use crate::cluster::Cluster;
@@ -24,7 +24,7 @@ fn check_refused(name: &str, arguments: &[&str], reason: &str) {
     command.args(arguments).env("ROOST_DISK_FREE_MIN_MIB", "64");
     let path = data.with_extension("log");
     let log = || fs::read_to_string(&path).expect("it is UTF-8");
-    let mut node = Process::start(&mut command, &path).expect("it starts");
+    let mut node = OwnedProcess::start(&mut command, &path).expect("it starts");
     wait_until(reason, || {
         log().contains(reason) || node.0.try_wait().expect("it is ours").is_some()
     });

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use axum::http::Method;
-use chaos::cluster::Specially;
+use chaos::cluster::StartOverrides;
 use futures::{SinkExt, StreamExt};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, skip};
@@ -229,7 +229,7 @@ fn clients_of_others_follow_a_feed_while_nodes_stop_and_are_killed() {
 #[test]
 fn clients_of_others_ask_and_go_on_with_another_token_when_theirs_has_expired() {
     let clock = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("expired.clock");
-    let specially = match Specially::with_clock(&clock) {
+    let specially = match StartOverrides::with_clock(&clock) {
         Ok(specially) => specially,
         Err(why) => return skip(&why),
     };

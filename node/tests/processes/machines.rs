@@ -8,7 +8,7 @@ use std::process::{self, Command, Output};
 use boot::secret::{OperatorToken, Secret};
 use chaos::wires;
 use serde_json::{Value, json};
-use testkit::local_cluster::{Node, Process, SMALL, command};
+use testkit::local_cluster::{NodeFlags, OwnedProcess, SMALL, command};
 use testkit::{TIMEOUT, folder, program, wait_until};
 
 /// The file with settings that gives commands the secret.
@@ -17,7 +17,7 @@ pub(crate) const CONFIG: &str = "operator.toml";
 /// Machines with names of one letter. The first three found the cluster. All end with the test.
 pub(crate) struct Machines {
     pub(crate) folder: PathBuf,
-    running: BTreeMap<char, Process>,
+    running: BTreeMap<char, OwnedProcess>,
     /// Settings of nodes that start from now on, as variables.
     pub(crate) settings: Vec<(&'static str, &'static str)>,
     /// The program of nodes that start from now on.
@@ -77,7 +77,7 @@ impl Machines {
         let mut roost = command(&self.program);
         // The program of the last release may take variables of today's tests for unknown settings.
         roost.env_clear();
-        Node { name: &text, data: Path::new(&text), peers: &peers, bind, listen }
+        NodeFlags { name: &text, data: Path::new(&text), peers: &peers, bind, listen }
             .configure(&mut roost);
         roost.args(["--shards", self.shards, "--advertise", &bind.to_string()]).args(&self.flags);
         self.launch(name, roost);
@@ -86,7 +86,7 @@ impl Machines {
     /// Runs a command that becomes a node.
     pub(crate) fn launch(&mut self, name: char, mut command: Command) {
         command.envs(SMALL).envs(self.settings.clone()).current_dir(&self.folder);
-        let process = Process::start(&mut command, &self.folder.join(format!("{name}.log")));
+        let process = OwnedProcess::start(&mut command, &self.folder.join(format!("{name}.log")));
         self.running.insert(name, process.expect("it starts"));
     }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use testkit::local_cluster::{Node, command};
+use testkit::local_cluster::{NodeFlags, command};
 use testkit::wait_until;
 
 use crate::cluster::Cluster;
@@ -72,7 +72,7 @@ fn a_stopped_cluster_starts_at_the_new_addresses_in_peers() {
     for (name, bind) in "abc".chars().zip(peers) {
         let (text, listen) = (name.to_string(), address(name, 18_080));
         let mut roost = command(&machines.program);
-        Node { name: &text, data: Path::new(&text), peers: &peers, bind, listen }
+        NodeFlags { name: &text, data: Path::new(&text), peers: &peers, bind, listen }
             .configure(&mut roost);
         machines.launch(name, roost);
     }

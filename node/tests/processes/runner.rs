@@ -6,14 +6,14 @@ use std::fs;
 use std::net::TcpListener;
 use std::thread::Builder;
 
-use testkit::local_cluster::{Ports, Signal};
+use testkit::local_cluster::{ReservedPorts, Signal};
 use testkit::wait_until;
 
 use crate::cluster::{Cluster, wait_until_ended};
 
 #[test]
 fn a_port_that_is_reserved_or_bound_is_not_given_out() {
-    let (mut one, mut other) = (Ports::default(), Ports::default());
+    let (mut one, mut other) = (ReservedPorts::default(), ReservedPorts::default());
     let first = one.reserve().unwrap();
     assert_ne!(other.reserve().unwrap(), first);
     let _listener = TcpListener::bind(first).unwrap();

@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 
 use serde_json::{Value, json};
 use testkit::http::{Answer, Ask, ask};
-use testkit::local_cluster::{Ports, Process, SMALL, command};
+use testkit::local_cluster::{OwnedProcess, ReservedPorts, SMALL, command};
 use testkit::{folder, program, until};
 
 use crate::machines::curl;
@@ -21,12 +21,12 @@ const SETUP: &str = "setup --config roost.toml --data data --name Magpies --addr
 struct Machine {
     folder: PathBuf,
     listen: SocketAddr,
-    _ports: Ports,
+    _ports: ReservedPorts,
 }
 
 impl Machine {
     fn new(name: &str, settings: &str) -> Self {
-        let (folder, mut ports) = (folder(name), Ports::default());
+        let (folder, mut ports) = (folder(name), ReservedPorts::default());
         let listen = ports.reserve().expect("a port is free");
         let settings = format!("shards = 1\nbind = '{listen}'\nlisten = '{listen}'\n{settings}\n");
         fs::write(folder.join("roost.toml"), settings).expect("it is ours");
@@ -52,9 +52,9 @@ impl Machine {
         serde_json::from_str(&text).expect("it is JSON")
     }
 
-    async fn start(&self, flags: &str) -> Process {
+    async fn start(&self, flags: &str) -> OwnedProcess {
         let mut node = self.command(&format!("node --config roost.toml {flags}"));
-        let node = Process::start(&mut node, &self.folder.join("log")).expect("it starts");
+        let node = OwnedProcess::start(&mut node, &self.folder.join("log")).expect("it starts");
         let url = format!("http://{}/readyz", self.listen);
         until("it is ready", async || curl(&[&url]).status.success()).await;
         node

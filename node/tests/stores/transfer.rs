@@ -7,7 +7,7 @@ use std::process::Stdio;
 use std::{fs, thread};
 
 use redis::{Connection, FromRedisValue, cmd};
-use redis_port::transfer::{Error, Options, compare, export, import};
+use redis_port::transfer::{Error, ImportOptions, compare, export, import};
 use rig::stores::Site;
 use serde_json::json;
 use tokio::process::{Child, Command};
@@ -95,7 +95,7 @@ impl Pair {
         Some(Self { site, secret, store, redis, file: folder.join("dump.rdb"), _process: process })
     }
 
-    fn import(&self, source: &str, options: Options) -> Result<String, String> {
+    fn import(&self, source: &str, options: ImportOptions) -> Result<String, String> {
         outcome(|to| import(source, &self.store.url, options, to))
     }
 
@@ -128,7 +128,7 @@ async fn all_databases_and_libraries_move_in_and_out() {
     cmd("FUNCTION").arg(("LOAD", LIBRARY)).exec(&mut it.redis.connection).unwrap();
     let before = it.redis.state("");
 
-    let report = it.import(&it.redis.url, Options::default()).unwrap();
+    let report = it.import(&it.redis.url, ImportOptions::default()).unwrap();
     assert_says(&report, &[" 12 equal keys", " 1 equal function"]);
     assert_says(&it.move_back(), &["warning: database 15, key \"stream\"", "Redis 7.4 or later"]);
     assert_eq!(it.redis.state(""), before);
@@ -142,7 +142,7 @@ async fn large_keys_move_in_pieces_and_stay_in_their_slots() {
     it.redis.fill("}", 40_000);
     let before = it.redis.state("}");
 
-    let report = it.import(&it.redis.url, Options::default()).unwrap();
+    let report = it.import(&it.redis.url, ImportOptions::default()).unwrap();
     assert_says(&report, &[" 12 equal keys", " 0 other keys"]);
     it.move_back();
     assert_eq!(it.redis.state("}"), before);
@@ -199,31 +199,33 @@ async fn a_bad_file_imports_nothing() {
         (ended(module, 0), "key \"m\": stores do not have the type ReJSON-RL"),
     ] {
         fs::write(&path, bytes).unwrap();
-        let report = it.import(&path, Options::default()).unwrap_err();
+        let report = it.import(&path, ImportOptions::default()).unwrap_err();
         assert_says(&report, &["nothing was imported", expected]);
         assert_eq!(it.store.call::<u8>("DBSIZE"), 0);
     }
-    let report = it.import(&path, Options { skips_unsupported: true, replaces: false }).unwrap();
+    let report =
+        it.import(&path, ImportOptions { skips_unsupported: true, replaces: false }).unwrap();
     assert_says(&report, &["key \"m\"", " 6 equal keys", " 1 unsupported"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn differences_are_named_and_replaced_only_on_request() {
     let Some(mut it) = Pair::start("transfer-differences", "single").await else { return };
-    it.import(&it.redis.url, Options::default()).unwrap();
+    it.import(&it.redis.url, ImportOptions::default()).unwrap();
     for line in ["PERSIST list", "HPERSIST hash FIELDS 1 7", "XACK stream g 2-2", "SET own 1"] {
         it.store.call::<()>(line);
     }
-    let report = it.import(&it.redis.url, Options::default()).unwrap_err();
+    let report = it.import(&it.redis.url, ImportOptions::default()).unwrap_err();
     assert_says(
         &report,
         &["expiry: database 0, key \"list\"", "\"hash\"", "\"stream\"", " 3 equal"],
     );
-    let report = it.import(&it.redis.url, Options { replaces: true, skips_unsupported: false });
+    let report =
+        it.import(&it.redis.url, ImportOptions { replaces: true, skips_unsupported: false });
     assert_says(&report.unwrap(), &[" 6 equal keys", " 1 other keys"]);
 
     it.redis.call::<()>(&format!("SET {} 1", "k".repeat(24_001)));
-    let report = it.import(&it.redis.url, Options::default()).unwrap_err();
+    let report = it.import(&it.redis.url, ImportOptions::default()).unwrap_err();
     assert_says(&report, &["refused: database 0, key \"kk", " 6 equal keys", " 1 missing"]);
 }
 
@@ -236,7 +238,7 @@ async fn an_interrupted_import_shows_no_part_of_a_key_and_is_continued() {
     let store = &TcpStream::connect(&it.site.address).unwrap();
     let source = &it.redis.url;
     let report = thread::scope(|scope| {
-        let run = scope.spawn(|| outcome(|to| import(source, &url, Options::default(), to)));
+        let run = scope.spawn(|| outcome(|to| import(source, &url, ImportOptions::default(), to)));
         let (client, _) = relay.accept().unwrap();
         let mut replies = client.try_clone().unwrap();
         scope.spawn(move || io::copy(&mut { store }, &mut replies));
@@ -249,7 +251,7 @@ async fn an_interrupted_import_shows_no_part_of_a_key_and_is_continued() {
     let report = outcome(|to| compare(source, &it.store.url, to)).unwrap_err();
     assert_says(&report, &["missing: database 0, key \"list\"", "unfinished: "]);
     assert_says(
-        &it.import(source, Options::default()).unwrap(),
+        &it.import(source, ImportOptions::default()).unwrap(),
         &[" 6 equal keys", " 0 other keys"],
     );
 }

@@ -13,10 +13,10 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
 use crate::error::ChaosError;
-use crate::fault::Fault;
+use crate::fault::ChaosFault;
 use crate::faults::FAULTS;
-use crate::report::Row;
-use crate::run::{self, Plan};
+use crate::report::FaultReportRow;
+use crate::run::{self, ChaosPlan};
 use crate::wires;
 
 /// Lets things go wrong around real processes of roost, under load, and checks what is left.
@@ -119,7 +119,7 @@ impl Run {
             runtime.handle(),
         );
         eprintln!("chaos: seed {}", plan.seed);
-        let mut on_row = |row: &Row| eprintln!("{row}");
+        let mut on_row = |row: &FaultReportRow| eprintln!("{row}");
         let report = run::run(&plan, &stopped, &mut on_row)?;
         say(&report.to_string())?;
         if let Some(file) = &self.report {
@@ -136,12 +136,12 @@ impl Run {
         Ok(is_sound && report.has_happened())
     }
 
-    fn plan(&self) -> Result<Plan, ChaosError> {
+    fn plan(&self) -> Result<ChaosPlan, ChaosError> {
         let known: BTreeSet<_> = FAULTS.iter().map(|it| it.name).collect();
         if let Some(unknown) = self.fault.iter().find(|it| !known.contains(it.as_str())) {
             return Err(ChaosError::broken(format!("there is no fault {unknown}: see chaos list")));
         }
-        let is_wanted = |it: &&&'static Fault| {
+        let is_wanted = |it: &&&'static ChaosFault| {
             self.fault.is_empty() || self.fault.iter().any(|name| name == it.name)
         };
         let faults = FAULTS.iter().filter(is_wanted).copied().collect();
@@ -154,7 +154,7 @@ impl Run {
         let folder = self.folder.canonicalize().map_err(named())?;
         let duration = Duration::from_secs(60 * self.minutes);
         let seed = self.seed.unwrap_or_else(|| std::process::id().into());
-        Ok(Plan { roost, folder, faults, duration, seed })
+        Ok(ChaosPlan { roost, folder, faults, duration, seed })
     }
 }
 

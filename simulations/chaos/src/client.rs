@@ -42,7 +42,7 @@ const REQUEST_ID: &str = "x-request-id";
 
 /// What is sent to a node.
 #[derive(Clone, Debug)]
-pub struct Call {
+pub struct ChaosRequest {
     /// How.
     pub method: Method,
     /// Where, with the query.
@@ -53,7 +53,7 @@ pub struct Call {
     pub body: Value,
 }
 
-impl Call {
+impl ChaosRequest {
     /// Asks.
     pub fn get(path: impl Into<String>) -> Self {
         Self { method: Method::GET, path: path.into(), key: String::new(), body: Value::Null }
@@ -62,7 +62,7 @@ impl Call {
 
 /// What came of one attempt.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Answer {
+pub enum ChaosAttempt {
     /// It is done, or answered.
     Done(Value),
     /// It may be tried again under the same key: a code of [`PASSING`], or why there is no answer.
@@ -73,7 +73,7 @@ pub enum Answer {
 
 /// An HTTP client.
 #[derive(Clone, Debug)]
-pub struct Client {
+pub struct ChaosClient {
     http: reqwest::Client,
     token: String,
     /// What nodes may answer besides [`PASSING`].
@@ -82,7 +82,7 @@ pub struct Client {
 
 /// A request that is tried again and again, at one node after the other.
 #[derive(Debug)]
-pub(crate) struct Trying<'a> {
+pub(crate) struct RetriedRequest<'a> {
     pub(crate) urls: &'a [String],
     /// Which node gets it first.
     pub(crate) first: usize,
@@ -90,7 +90,7 @@ pub(crate) struct Trying<'a> {
     pub(crate) missed: &'a mut BTreeMap<String, u64>,
 }
 
-impl Client {
+impl ChaosClient {
     /// An anonymous client that tolerates these codes besides [`PASSING`].
     pub fn new(passing: &'static [&'static str]) -> Self {
         // An error says that the process has a provider already.
@@ -112,24 +112,28 @@ impl Client {
     }
 
     /// Sends a call to one node, once.
-    pub async fn once(&self, url: &str, call: &Call) -> Answer {
+    pub async fn once(&self, url: &str, call: &ChaosRequest) -> ChaosAttempt {
         // Not all that nodes answer is JSON, and what is not has no fields.
         let json = |body: Bytes| serde_json::from_slice::<Value>(&body).unwrap_or_default();
         match self.exchange(url, call).await {
-            Err(why) => Answer::Again(why),
-            Ok((200..=299, body)) => Answer::Done(json(body)),
+            Err(why) => ChaosAttempt::Again(why),
+            Ok((200..=299, body)) => ChaosAttempt::Done(json(body)),
             Ok((status, body)) => {
                 let code = json(body)["code"].as_str().unwrap_or_default().to_owned();
                 let passes = PASSING.iter().chain(self.passing).any(|it| *it == code);
-                if passes { Answer::Again(code) } else { Answer::Refused(status, code) }
+                if passes { ChaosAttempt::Again(code) } else { ChaosAttempt::Refused(status, code) }
             }
         }
     }
 
     /// Sends a call that may be repeated until it is answered for good, and does not wait for one node before
-    /// it asks the next one; [`Answer::Again`] after `REQUEST_TIMEOUT`.
-    pub(crate) async fn insist(&self, call: &Call, trying: Trying<'_>) -> Answer {
-        let Trying { urls, first, missed } = trying;
+    /// it asks the next one; [`ChaosAttempt::Again`] after `REQUEST_TIMEOUT`.
+    pub(crate) async fn insist(
+        &self,
+        call: &ChaosRequest,
+        trying: RetriedRequest<'_>,
+    ) -> ChaosAttempt {
+        let RetriedRequest { urls, first, missed } = trying;
         let (began, mut asked) = (Instant::now(), FuturesUnordered::new());
         for url in urls.iter().cycle().skip(first) {
             asked.push(self.once(url, call));
@@ -140,7 +144,7 @@ impl Client {
                     Some(answer) = asked.next() => answer,
                     () = &mut next => break,
                 };
-                let Answer::Again(why) = answer else { return answer };
+                let ChaosAttempt::Again(why) = answer else { return answer };
                 *missed.entry(why).or_default() += 1;
                 if asked.is_empty() {
                     sleep(PAUSE).await;
@@ -148,19 +152,23 @@ impl Client {
                 }
             }
             if began.elapsed() > REQUEST_TIMEOUT {
-                return Answer::Again("no_answer_at_all".to_owned());
+                return ChaosAttempt::Again("no_answer_at_all".to_owned());
             }
         }
-        Answer::Again("no_node".to_owned())
+        ChaosAttempt::Again("no_node".to_owned())
     }
 
-    /// Sends a call until it is answered for good; [`Answer::Again`] after `REQUEST_TIMEOUT`.
-    pub(crate) async fn persist(&self, call: &Call, trying: Trying<'_>) -> Answer {
-        let Trying { urls, first, missed } = trying;
-        let (began, mut answer) = (Instant::now(), Answer::Again("no_node".to_owned()));
+    /// Sends a call until it is answered for good; [`ChaosAttempt::Again`] after `REQUEST_TIMEOUT`.
+    pub(crate) async fn persist(
+        &self,
+        call: &ChaosRequest,
+        trying: RetriedRequest<'_>,
+    ) -> ChaosAttempt {
+        let RetriedRequest { urls, first, missed } = trying;
+        let (began, mut answer) = (Instant::now(), ChaosAttempt::Again("no_node".to_owned()));
         for url in urls.iter().cycle().skip(first) {
             answer = self.once(url, call).await;
-            let Answer::Again(why) = &answer else { return answer };
+            let ChaosAttempt::Again(why) = &answer else { return answer };
             *missed.entry(why.clone()).or_default() += 1;
             if began.elapsed() > REQUEST_TIMEOUT {
                 return answer;
@@ -175,12 +183,12 @@ impl Client {
     /// # Errors
     ///
     /// When it does not.
-    pub async fn must(&self, urls: &[String], call: &Call) -> Result<Value, ChaosError> {
-        let trying = Trying { urls, first: call.key.len(), missed: &mut BTreeMap::new() };
+    pub async fn must(&self, urls: &[String], call: &ChaosRequest) -> Result<Value, ChaosError> {
+        let trying = RetriedRequest { urls, first: call.key.len(), missed: &mut BTreeMap::new() };
         match self.persist(call, trying).await {
-            Answer::Done(body) => Ok(body),
-            other @ (Answer::Again(_) | Answer::Refused(..)) => {
-                let Call { method, path, .. } = call;
+            ChaosAttempt::Done(body) => Ok(body),
+            other @ (ChaosAttempt::Again(_) | ChaosAttempt::Refused(..)) => {
+                let ChaosRequest { method, path, .. } = call;
                 Err(ChaosError::broken(format!("{method} {path}: {other:?}")))
             }
         }
@@ -188,7 +196,7 @@ impl Client {
 
     /// Reads the clock of a node from the trace id that it gives a request.
     pub async fn clock(&self, url: &str) -> Option<Time> {
-        let answer = self.request(url, &Call::get("/livez")).send().await.ok()?;
+        let answer = self.request(url, &ChaosRequest::get("/livez")).send().await.ok()?;
         let trace = answer.headers().get(REQUEST_ID)?.to_str().ok()?;
         // The gateway has mixed the random half of an id into the half with the time.
         let trace = u128::from_str_radix(trace, 16).ok()?;
@@ -202,11 +210,11 @@ impl Client {
     ///
     /// Why there is no answer.
     pub async fn text(&self, url: &str, path: &str) -> Result<String, String> {
-        let (_, body) = self.exchange(url, &Call::get(path)).await?;
+        let (_, body) = self.exchange(url, &ChaosRequest::get(path)).await?;
         String::from_utf8(body.into()).map_err(|error| error.to_string())
     }
 
-    async fn exchange(&self, url: &str, call: &Call) -> Result<(u16, Bytes), String> {
+    async fn exchange(&self, url: &str, call: &ChaosRequest) -> Result<(u16, Bytes), String> {
         let why = |error: reqwest::Error| match (error.is_timeout(), error.is_connect()) {
             (true, _) => "no_answer",
             (false, true) => "no_connection",
@@ -217,7 +225,7 @@ impl Client {
     }
 
     /// Prepares one attempt of a call.
-    pub fn request(&self, url: &str, call: &Call) -> RequestBuilder {
+    pub fn request(&self, url: &str, call: &ChaosRequest) -> RequestBuilder {
         let mut request = self.http.request(call.method.clone(), format!("{url}{}", call.path));
         if !self.token.is_empty() {
             request = request.bearer_auth(&self.token);

@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
-use testkit::local_cluster::{Node, Pid, Ports, Process, SMALL, Signal, command, memory_bytes};
+use testkit::local_cluster::{
+    NodeFlags, OwnedProcess, Pid, ReservedPorts, SMALL, Signal, command, memory_bytes,
+};
 
 use crate::error::ChaosError;
 use crate::{machine, wires};
@@ -23,7 +25,7 @@ const KILL_MAX: Duration = Duration::from_secs(10);
 
 /// Where nodes are.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Ground {
+pub enum NetworkMode {
     /// On the loopback of this machine.
     Loopback,
     /// There too, and what they send each other goes through [`Relays`](crate::relay::Relays).
@@ -34,48 +36,48 @@ pub enum Ground {
 
 /// Where each node is found, by its number less one.
 #[derive(Debug)]
-pub struct Places {
+pub struct NodeAddresses {
     /// Where others send to.
     pub peers: Vec<SocketAddr>,
     /// Where it listens for them.
     pub bind: Vec<SocketAddr>,
     /// Where it serves clients.
     pub listen: Vec<SocketAddr>,
-    ground: Ground,
-    _ports: Ports,
+    ground: NetworkMode,
+    _ports: ReservedPorts,
 }
 
-impl Places {
+impl NodeAddresses {
     /// Finds places for [`NODES`] nodes.
     ///
     /// # Errors
     ///
     /// When the machine has no ports to give.
-    pub fn find(ground: Ground) -> Result<Self, ChaosError> {
-        let mut ports = Ports::default();
+    pub fn find(ground: NetworkMode) -> Result<Self, ChaosError> {
+        let mut ports = ReservedPorts::default();
         let mut find = |port| {
             let places = (1..=NODES).map(|node| match ground {
-                Ground::Wires => Ok(wires::place(node, port)),
-                Ground::Loopback | Ground::Relays => ports.reserve(),
+                NetworkMode::Wires => Ok(wires::place(node, port)),
+                NetworkMode::Loopback | NetworkMode::Relays => ports.reserve(),
             });
             places.collect::<Result<Vec<_>, _>>().map_err(ChaosError::io("a port"))
         };
         let (bind, listen) = (find(7_400)?, find(8_080)?);
-        let peers = if ground == Ground::Relays { find(7_400)? } else { bind.clone() };
+        let peers = if ground == NetworkMode::Relays { find(7_400)? } else { bind.clone() };
         Ok(Self { peers, bind, listen, ground, _ports: ports })
     }
 }
 
 /// What is special of one start.
 #[derive(Clone, Debug, Default)]
-pub struct Specially {
+pub struct StartOverrides {
     /// Commands that start the node, and become it.
     pub before: Vec<String>,
     /// What its environment says besides.
     pub settings: Vec<(String, String)>,
 }
 
-impl Specially {
+impl StartOverrides {
     /// With a clock that goes as `file` says, in the words of libfaketime, which looks there once a second.
     ///
     /// # Errors
@@ -96,21 +98,21 @@ impl Specially {
 
 /// A cluster. It ends with this, and with this process.
 #[derive(Debug)]
-pub struct Cluster {
+pub struct ProcessCluster {
     roost: PathBuf,
     folder: PathBuf,
-    running: BTreeMap<usize, Process>,
-    places: Places,
+    running: BTreeMap<usize, OwnedProcess>,
+    places: NodeAddresses,
     urls: Vec<String>,
 }
 
-impl Cluster {
+impl ProcessCluster {
     /// One that does not run yet, in a folder that is made.
     ///
     /// # Errors
     ///
     /// [`ChaosError::Io`]
-    pub fn new(roost: &Path, folder: &Path, places: Places) -> Result<Self, ChaosError> {
+    pub fn new(roost: &Path, folder: &Path, places: NodeAddresses) -> Result<Self, ChaosError> {
         let named = || ChaosError::io(folder.display().to_string());
         fs::create_dir_all(folder).map_err(named())?;
         fs::write(folder.join("secret"), "known to all of them").map_err(named())?;
@@ -175,10 +177,10 @@ impl Cluster {
     ///
     /// [`ChaosError`]
     pub fn start(&mut self, node: usize) -> Result<(), ChaosError> {
-        self.start_specially(node, &Specially::default())
+        self.start_specially(node, &StartOverrides::default())
     }
 
-    /// Like [`Cluster::start`], with special options for this one start.
+    /// Like [`ProcessCluster::start`], with special options for this one start.
     ///
     /// # Errors
     ///
@@ -186,20 +188,27 @@ impl Cluster {
     pub fn start_specially(
         &mut self,
         node: usize,
-        specially: &Specially,
+        specially: &StartOverrides,
     ) -> Result<(), ChaosError> {
         if self.running.contains_key(&node) {
             return Err(ChaosError::broken(format!("node {node} runs already")));
         }
-        let Places { peers, bind, listen, ground, .. } = &self.places;
-        let mut words = if *ground == Ground::Wires { wires::within(node) } else { Vec::new() };
+        let NodeAddresses { peers, bind, listen, ground, .. } = &self.places;
+        let mut words =
+            if *ground == NetworkMode::Wires { wires::within(node) } else { Vec::new() };
         words.extend(specially.before.iter().cloned().chain([self.roost.display().to_string()]));
         let (mut roost, data) = (command(&words[0]), &self.data(node));
-        Node { name: &name(node), data, peers, bind: bind[node - 1], listen: listen[node - 1] }
-            .configure(roost.args(&words[1..]));
+        NodeFlags {
+            name: &name(node),
+            data,
+            peers,
+            bind: bind[node - 1],
+            listen: listen[node - 1],
+        }
+        .configure(roost.args(&words[1..]));
         roost.args(["--cluster", "chaos", "--shards", &SHARDS.to_string()]).envs(SMALL);
         roost.env("ROOST_REQUEST_TIMEOUT_SECONDS", "3").envs(specially.settings.iter().cloned());
-        let process = Process::start(&mut roost, &data.with_extension("log"));
+        let process = OwnedProcess::start(&mut roost, &data.with_extension("log"));
         self.running.insert(node, process.map_err(ChaosError::io(&words[0]))?);
         Ok(())
     }
@@ -210,7 +219,7 @@ impl Cluster {
     ///
     /// When it does not run.
     pub fn pid(&self, node: usize) -> Result<Pid, ChaosError> {
-        self.running.get(&node).map(Process::pid).ok_or_else(|| not_running(node))
+        self.running.get(&node).map(OwnedProcess::pid).ok_or_else(|| not_running(node))
     }
 
     /// Sends a node a signal.

@@ -22,9 +22,9 @@ const MOVE: &str = r#"set -e
 
 /// A small disk. It is gone with this, and all that is on it.
 #[derive(Debug)]
-pub(crate) struct Disk(PathBuf);
+pub(crate) struct SmallFileSystem(PathBuf);
 
-impl Disk {
+impl SmallFileSystem {
     /// Moves an unused folder to a disk of `mib` MiB.
     ///
     /// # Errors
@@ -76,7 +76,7 @@ impl Disk {
     }
 }
 
-impl Drop for Disk {
+impl Drop for SmallFileSystem {
     fn drop(&mut self) {
         // A failure shows when the folder is removed.
         Command::new("umount").arg("-l").arg(&self.0).status().map(drop).ok();

@@ -11,32 +11,32 @@ use crate::error::ChaosError;
 
 /// All that happened. Times are since the load began.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Ledger {
+pub(crate) struct ClientHistory {
     /// What clients of probes did.
-    pub(crate) operations: Vec<Operation>,
+    pub(crate) operations: Vec<ProbeOperation>,
     /// What authors wrote, and what is found of it.
-    pub(crate) walls: Vec<Wall>,
+    pub(crate) walls: Vec<AuthorHistory>,
     /// Counts of failed attempts, by error code.
     pub(crate) missed: BTreeMap<String, u64>,
 }
 
 /// A write to a probe, or a question.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Operation {
+pub(crate) struct ProbeOperation {
     pub(crate) client: usize,
     pub(crate) probe: u64,
     pub(crate) shard: u32,
-    pub(crate) act: Act,
+    pub(crate) act: ProbeAction,
     /// When it was sent first.
     pub(crate) began: Duration,
     /// When it was answered for good, or given up.
     pub(crate) ended: Duration,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: ProbeOperationOutcome,
 }
 
 /// What was wanted.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) enum Act {
+pub(crate) enum ProbeAction {
     /// Writes a unique value.
     Write(String),
     /// To know what is there.
@@ -45,7 +45,7 @@ pub(crate) enum Act {
 
 /// Outcome of an operation.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) enum Outcome {
+pub(crate) enum ProbeOperationOutcome {
     /// The probe has been written so often, and last with this value.
     Done { writes: u64, value: String },
     /// It was refused, with this code: nothing happened.
@@ -56,7 +56,7 @@ pub(crate) enum Outcome {
 
 /// What an author wrote.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Wall {
+pub(crate) struct AuthorHistory {
     pub(crate) author: usize,
     /// In their order, each with whether it was acknowledged.
     pub(crate) posts: Vec<(String, bool)>,
@@ -70,14 +70,14 @@ pub(crate) struct Wall {
     pub(crate) refused: Vec<String>,
 }
 
-impl Ledger {
+impl ClientHistory {
     /// Writes all of it to a file, a line of JSON for each operation and post.
     ///
     /// # Errors
     ///
     /// [`ChaosError::Io`]
     pub(crate) fn save(&self, file: &Path) -> Result<(), ChaosError> {
-        let mut lines: Vec<_> = self.operations.iter().map(Operation::json).collect();
+        let mut lines: Vec<_> = self.operations.iter().map(ProbeOperation::json).collect();
         for wall in &self.walls {
             let post = |(text, is_acknowledged): &(String, bool)| {
                 json!({
@@ -94,28 +94,30 @@ impl Ledger {
     }
 }
 
-impl Operation {
+impl ProbeOperation {
     pub(crate) fn is_write(&self) -> bool {
-        matches!(self.act, Act::Write(_))
+        matches!(self.act, ProbeAction::Write(_))
     }
 
     /// The probe's write count in the answer, if there is one.
     pub(crate) fn writes(&self) -> Option<u64> {
         match &self.outcome {
-            Outcome::Done { writes, .. } => Some(*writes),
-            Outcome::Refused(_) | Outcome::Unknown => None,
+            ProbeOperationOutcome::Done { writes, .. } => Some(*writes),
+            ProbeOperationOutcome::Refused(_) | ProbeOperationOutcome::Unknown => None,
         }
     }
 
     fn json(&self) -> Value {
         let (act, wrote) = match &self.act {
-            Act::Write(value) => ("write", Some(value)),
-            Act::Read => ("read", None),
+            ProbeAction::Write(value) => ("write", Some(value)),
+            ProbeAction::Read => ("read", None),
         };
         let (outcome, writes, value, code) = match &self.outcome {
-            Outcome::Done { writes, value } => ("ok", Some(writes), Some(value), None),
-            Outcome::Refused(code) => ("refused", None, None, Some(code)),
-            Outcome::Unknown => ("unknown", None, None, None),
+            ProbeOperationOutcome::Done { writes, value } => {
+                ("ok", Some(writes), Some(value), None)
+            }
+            ProbeOperationOutcome::Refused(code) => ("refused", None, None, Some(code)),
+            ProbeOperationOutcome::Unknown => ("unknown", None, None, None),
         };
         json!({
             "client": self.client,

@@ -13,11 +13,13 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use workload::chance::Rng;
 
-use crate::author::{Author, Reader};
-use crate::client::{Answer, Call, Client, Trying};
+use crate::author::{FeedFollower, PostWriter};
+use crate::client::{ChaosAttempt, ChaosClient, ChaosRequest, RetriedRequest};
 use crate::cluster::{NODES, SHARDS};
 use crate::error::ChaosError;
-use crate::ledger::{Act, Ledger, Operation, Outcome, Wall};
+use crate::ledger::{
+    AuthorHistory, ClientHistory, ProbeAction, ProbeOperation, ProbeOperationOutcome,
+};
 
 /// Clients of each shard: while some wait for a node that does not answer, others ask those that do.
 const CLIENTS: usize = 3;
@@ -30,13 +32,13 @@ const PAUSE_MICROS: (u64, u64) = (10_000, 50_000);
 
 /// What all clients have in common.
 #[derive(Debug)]
-pub(crate) struct Crew {
+pub(crate) struct ChaosClientState {
     /// Where they ask.
     pub(crate) urls: Vec<String>,
     /// Where they write.
     writing: watch::Receiver<Vec<String>>,
     /// A client with the operator's token.
-    pub(crate) operator: Client,
+    pub(crate) operator: ChaosClient,
     pub(crate) began: Instant,
     is_over: AtomicBool,
     /// The number of operations that each client has finished.
@@ -45,16 +47,16 @@ pub(crate) struct Crew {
 
 /// Clients at work.
 #[derive(Debug)]
-pub(crate) struct Load {
-    crew: Arc<Crew>,
+pub(crate) struct ChaosLoad {
+    crew: Arc<ChaosClientState>,
     writing: watch::Sender<Vec<String>>,
-    clients: JoinSet<(Vec<Operation>, BTreeMap<String, u64>)>,
-    authors: JoinSet<(Author, Wall, BTreeMap<String, u64>)>,
-    reader: Reader,
+    clients: JoinSet<(Vec<ProbeOperation>, BTreeMap<String, u64>)>,
+    authors: JoinSet<(PostWriter, AuthorHistory, BTreeMap<String, u64>)>,
+    reader: FeedFollower,
     probes: BTreeMap<ShardId, u64>,
 }
 
-impl Load {
+impl ChaosLoad {
     /// Begins. What is drawn comes from `chance`.
     ///
     /// # Errors
@@ -62,22 +64,28 @@ impl Load {
     /// When an account cannot be registered.
     pub(crate) async fn start(
         urls: &[String],
-        client: &Client,
+        client: &ChaosClient,
         token: &str,
         chance: &mut Rng,
     ) -> Result<Self, ChaosError> {
-        let reader = Reader::register(client, urls).await?;
+        let reader = FeedFollower::register(client, urls).await?;
         let mut writers = Vec::new();
         for number in 0..AUTHORS {
-            let author = Author::register(client, urls, number).await?;
+            let author = PostWriter::register(client, urls, number).await?;
             reader.follow(urls, &author).await?;
             writers.push(author);
         }
         let operator = client.with(token);
         let ((is_over, finished), urls) = (Default::default(), urls.to_vec());
         let (writing, receiver) = watch::channel(urls.clone());
-        let crew =
-            Crew { urls, writing: receiver, operator, began: Instant::now(), is_over, finished };
+        let crew = ChaosClientState {
+            urls,
+            writing: receiver,
+            operator,
+            began: Instant::now(),
+            is_over,
+            finished,
+        };
         let crew = Arc::new(crew);
         let probes = probes(chance);
         let (mut clients, mut authors) = (JoinSet::new(), JoinSet::new());
@@ -85,7 +93,7 @@ impl Load {
             for _ in 0..CLIENTS {
                 let number = clients.len();
                 let chance = Rng::of(chance.draw(), "client");
-                let client = Worker { number, shard: shard.0, probe: *probe, chance };
+                let client = ProbeClient { number, shard: shard.0, probe: *probe, chance };
                 clients.spawn(client.work(Arc::clone(&crew)));
             }
         }
@@ -115,9 +123,9 @@ impl Load {
     /// # Errors
     ///
     /// When the final state cannot be read.
-    pub(crate) async fn end(self) -> Result<Ledger, ChaosError> {
+    pub(crate) async fn end(self) -> Result<ClientHistory, ChaosError> {
         self.crew.is_over.store(true, Ordering::Relaxed);
-        let mut ledger = Ledger::default();
+        let mut ledger = ClientHistory::default();
         let mut count = |missed: BTreeMap<String, u64>| {
             for (why, times) in missed {
                 *ledger.missed.entry(why).or_default() += times;
@@ -135,16 +143,16 @@ impl Load {
         self.reader.fill(&self.crew.urls, &mut ledger.walls).await?;
         for (shard, probe) in self.probes {
             let chance = Rng::of(probe, "last");
-            let mut asks = Worker { number: usize::MAX, shard: shard.0, probe, chance };
+            let mut asks = ProbeClient { number: usize::MAX, shard: shard.0, probe, chance };
             let mut missed = BTreeMap::new();
-            let last = asks.operate(&self.crew, Act::Read, &mut missed).await;
+            let last = asks.operate(&self.crew, ProbeAction::Read, &mut missed).await;
             ledger.operations.push(last);
         }
         Ok(ledger)
     }
 }
 
-impl Crew {
+impl ChaosClientState {
     /// The nodes that take writes now.
     pub(crate) fn writing(&self) -> Vec<String> {
         self.writing.borrow().clone()
@@ -167,21 +175,24 @@ fn probes(chance: &mut Rng) -> BTreeMap<ShardId, u64> {
 }
 
 /// A client of a probe, which others write as well.
-struct Worker {
+struct ProbeClient {
     number: usize,
     shard: u32,
     probe: u64,
     chance: Rng,
 }
 
-impl Worker {
-    async fn work(mut self, crew: Arc<Crew>) -> (Vec<Operation>, BTreeMap<String, u64>) {
+impl ProbeClient {
+    async fn work(
+        mut self,
+        crew: Arc<ChaosClientState>,
+    ) -> (Vec<ProbeOperation>, BTreeMap<String, u64>) {
         let (mut operations, mut missed) = (Vec::new(), BTreeMap::new());
         while !crew.is_over() {
             let act = if self.chance.flips() {
-                Act::Write(format!("{}-{}", self.number, operations.len()))
+                ProbeAction::Write(format!("{}-{}", self.number, operations.len()))
             } else {
-                Act::Read
+                ProbeAction::Read
             };
             operations.push(self.operate(&crew, act, &mut missed).await);
             crew.finished[self.number].fetch_add(1, Ordering::Relaxed);
@@ -192,43 +203,50 @@ impl Worker {
 
     async fn operate(
         &mut self,
-        crew: &Crew,
-        act: Act,
+        crew: &ChaosClientState,
+        act: ProbeAction,
         missed: &mut BTreeMap<String, u64>,
-    ) -> Operation {
+    ) -> ProbeOperation {
         let path = format!("/v2/operator/probes/{}", self.probe);
         let call = match &act {
-            Act::Write(value) => {
+            ProbeAction::Write(value) => {
                 let (key, body) = (format!("{:x}-{value}", self.probe), json!({ "value": value }));
-                Call { method: Method::PUT, path, key, body }
+                ChaosRequest { method: Method::PUT, path, key, body }
             }
-            Act::Read => Call::get(path),
+            ProbeAction::Read => ChaosRequest::get(path),
         };
         let began = crew.began.elapsed();
         let first = self.chance.index(NODES);
-        let answer = if act == Act::Read {
+        let answer = if act == ProbeAction::Read {
             // Wait for the node that was asked: its answer may be stale.
-            crew.operator.persist(&call, Trying { urls: &crew.urls, first, missed }).await
+            crew.operator.persist(&call, RetriedRequest { urls: &crew.urls, first, missed }).await
         } else {
             let urls = crew.writing();
-            crew.operator.insist(&call, Trying { urls: &urls, first, missed }).await
+            crew.operator.insist(&call, RetriedRequest { urls: &urls, first, missed }).await
         };
         let outcome = match (answer, &act) {
-            (Answer::Done(reply), Act::Write(value)) => reply
-                .as_u64()
-                .map_or(Outcome::Unknown, |writes| Outcome::Done { writes, value: value.clone() }),
-            (Answer::Done(reply), Act::Read) => read(&reply),
-            (Answer::Again(_), _) => Outcome::Unknown,
-            (Answer::Refused(status, code), _) => Outcome::Refused(format!("{status} {code}")),
+            (ChaosAttempt::Done(reply), ProbeAction::Write(value)) => {
+                reply.as_u64().map_or(ProbeOperationOutcome::Unknown, |writes| {
+                    ProbeOperationOutcome::Done { writes, value: value.clone() }
+                })
+            }
+            (ChaosAttempt::Done(reply), ProbeAction::Read) => read(&reply),
+            (ChaosAttempt::Again(_), _) => ProbeOperationOutcome::Unknown,
+            (ChaosAttempt::Refused(status, code), _) => {
+                ProbeOperationOutcome::Refused(format!("{status} {code}"))
+            }
         };
         let ended = crew.began.elapsed();
         let (client, probe, shard) = (self.number, self.probe, self.shard);
-        Operation { client, probe, shard, act, began, ended, outcome }
+        ProbeOperation { client, probe, shard, act, began, ended, outcome }
     }
 }
 
-fn read(reply: &Value) -> Outcome {
+fn read(reply: &Value) -> ProbeOperationOutcome {
     let value = reply["value"].as_str().map(str::to_owned);
     let answer = reply["writes"].as_u64().zip(value);
-    answer.map_or(Outcome::Unknown, |(writes, value)| Outcome::Done { writes, value })
+    answer.map_or(ProbeOperationOutcome::Unknown, |(writes, value)| ProbeOperationOutcome::Done {
+        writes,
+        value,
+    })
 }

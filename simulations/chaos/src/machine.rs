@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use testkit::local_cluster::Process;
+use testkit::local_cluster::OwnedProcess;
 
 use crate::wires;
 
@@ -29,10 +29,10 @@ pub(crate) fn has(program: &str) -> Result<(), String> {
 pub(crate) fn can_trace() -> Result<(), String> {
     has("strace")?;
     let started = |error| format!("strace cannot be tried: {error}");
-    let followed = Process(Command::new("sleep").arg("60").spawn().map_err(started)?);
+    let followed = OwnedProcess(Command::new("sleep").arg("60").spawn().map_err(started)?);
     let mut command = Command::new("strace");
     command.args(["-o", "/dev/null", "-p", &followed.0.id().to_string()]);
-    let mut strace = Process(command.stderr(Stdio::piped()).spawn().map_err(started)?);
+    let mut strace = OwnedProcess(command.stderr(Stdio::piped()).spawn().map_err(started)?);
     let mut line = String::new();
     let errors = strace.0.stderr.as_mut().expect("it is piped");
     BufReader::new(errors).read_line(&mut line).map_err(started)?;

@@ -6,21 +6,21 @@ use cluster::slots::META;
 use entity::Time;
 use serde_json::Value;
 
-use crate::client::{Answer, Call, Client};
+use crate::client::{ChaosAttempt, ChaosClient, ChaosRequest};
 use crate::cluster::NODES;
 
 /// A client with the operator's token.
 #[derive(Clone, Debug)]
-pub struct Operator(Client);
+pub struct ChaosOperatorClient(ChaosClient);
 
-impl Operator {
+impl ChaosOperatorClient {
     /// With this token.
     pub fn new(token: &str) -> Self {
-        Self(Client::new(&[]).with(token))
+        Self(ChaosClient::new(&[]).with(token))
     }
 
     /// Asks a node, once.
-    pub async fn ask(&self, url: &str, call: &Call) -> Answer {
+    pub async fn ask(&self, url: &str, call: &ChaosRequest) -> ChaosAttempt {
         self.0.once(url, call).await
     }
 
@@ -148,9 +148,9 @@ impl Operator {
     }
 
     async fn get(&self, url: &str, path: &str) -> Result<Value, String> {
-        match self.ask(url, &Call::get(path)).await {
-            Answer::Done(body) => Ok(body),
-            other @ (Answer::Again(_) | Answer::Refused(..)) => {
+        match self.ask(url, &ChaosRequest::get(path)).await {
+            ChaosAttempt::Done(body) => Ok(body),
+            other @ (ChaosAttempt::Again(_) | ChaosAttempt::Refused(..)) => {
                 Err(format!("{url}{path}: {other:?}"))
             }
         }

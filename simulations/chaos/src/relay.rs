@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use workload::chance::{Odds, Rng};
 
-use crate::cluster::{NODES, Places};
+use crate::cluster::{NODES, NodeAddresses};
 use crate::error::ChaosError;
 
 /// Longest packet that UDP has, in bytes.
@@ -24,7 +24,7 @@ const UNDER_WAY_MAX: usize = 4_096;
 
 /// What becomes of packets.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Weather {
+pub struct NetworkFaults {
     /// Probability that a packet is lost.
     pub lost: Odds,
     /// Probability that a packet arrives twice.
@@ -38,7 +38,7 @@ pub struct Weather {
 }
 
 /// Nothing becomes of them.
-pub const FAIR: Weather = Weather {
+pub const FAIR: NetworkFaults = NetworkFaults {
     lost: Odds::NEVER,
     doubled: Odds::NEVER,
     damaged: Odds::NEVER,
@@ -52,13 +52,13 @@ const OVERTAKEN_MICROS: (u64, u64) = (1_000, 20_000);
 /// A relay in front of each node.
 #[derive(Debug)]
 pub struct Relays {
-    weather: watch::Sender<Weather>,
+    weather: watch::Sender<NetworkFaults>,
     _work: JoinSet<()>,
 }
 
 /// One direction between two nodes.
-struct Line {
-    weather: watch::Receiver<Weather>,
+struct RelayLink {
+    weather: watch::Receiver<NetworkFaults>,
     chance: Rng,
     /// How long it is, among others.
     pace: Rng,
@@ -68,7 +68,7 @@ struct Line {
 }
 
 /// Where a line ends.
-struct End {
+struct RelayDestination {
     socket: Arc<UdpSocket>,
     to: SocketAddr,
 }
@@ -79,7 +79,7 @@ impl Relays {
     /// # Errors
     ///
     /// When the places are taken.
-    pub async fn start(places: &Places, chance: &mut Rng) -> Result<Self, ChaosError> {
+    pub async fn start(places: &NodeAddresses, chance: &mut Rng) -> Result<Self, ChaosError> {
         let (weather, current) = watch::channel(FAIR);
         let mut work = JoinSet::new();
         for node in 0..NODES {
@@ -92,7 +92,7 @@ impl Relays {
     }
 
     /// The weather changes.
-    pub fn change(&self, weather: Weather) {
+    pub fn change(&self, weather: NetworkFaults) {
         self.weather.send_replace(weather);
     }
 }
@@ -101,7 +101,7 @@ impl Relays {
 async fn relay(
     front: Arc<UdpSocket>,
     node: SocketAddr,
-    weather: watch::Receiver<Weather>,
+    weather: watch::Receiver<NetworkFaults>,
     mut chance: Rng,
 ) {
     let (mut lines, mut work) = (BTreeMap::new(), JoinSet::new());
@@ -114,8 +114,10 @@ async fn relay(
             let back = Arc::new(back);
             let mut line = |socket: &Arc<UdpSocket>, to| {
                 let (sender, packets) = mpsc::channel(UNDER_WAY_MAX);
-                let line = Line::new(weather.clone(), &mut chance);
-                work.spawn(line.carry(packets, End { socket: Arc::clone(socket), to }));
+                let line = RelayLink::new(weather.clone(), &mut chance);
+                work.spawn(
+                    line.carry(packets, RelayDestination { socket: Arc::clone(socket), to }),
+                );
                 sender
             };
             let (there, home) = (line(&back, node), line(&front, from));
@@ -140,15 +142,15 @@ async fn answer(socket: Arc<UdpSocket>, line: mpsc::Sender<Bytes>) {
     }
 }
 
-impl Line {
-    fn new(weather: watch::Receiver<Weather>, chance: &mut Rng) -> Self {
+impl RelayLink {
+    fn new(weather: watch::Receiver<NetworkFaults>, chance: &mut Rng) -> Self {
         let pace = Rng::of(chance.draw(), "pace");
         let chance = Rng::of(chance.draw(), "line");
         Self { weather, chance, pace, under_way: BTreeMap::new(), sent: 0 }
     }
 
     /// Carries packets to the end of the line, as long as it lives.
-    async fn carry(mut self, mut packets: mpsc::Receiver<Bytes>, end: End) {
+    async fn carry(mut self, mut packets: mpsc::Receiver<Bytes>, end: RelayDestination) {
         loop {
             let next = self.under_way.first_key_value().map(|((due, _), _)| *due);
             let arrives = async {
@@ -205,13 +207,13 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::cluster::Ground;
+    use crate::cluster::NetworkMode;
 
     const ALWAYS: Odds = Odds(1_000_000);
 
     /// Returns the packets that a line makes of one, each with the time until it arrives.
-    fn carried(weather: Weather) -> Vec<(Duration, Bytes)> {
-        let mut line = Line::new(watch::channel(weather).1, &mut Rng::of(7, "test"));
+    fn carried(weather: NetworkFaults) -> Vec<(Duration, Bytes)> {
+        let mut line = RelayLink::new(watch::channel(weather).1, &mut Rng::of(7, "test"));
         let sent = Instant::now();
         line.take(&Bytes::from_static(b"there"));
         line.under_way.into_iter().map(|((due, _), packet)| (due - sent, packet)).collect()
@@ -220,19 +222,19 @@ mod tests {
     #[test]
     fn a_line_applies_its_weather() {
         assert_eq!(carried(FAIR).len(), 1);
-        assert_eq!(carried(Weather { lost: ALWAYS, ..FAIR }).len(), 0);
-        let (_, damaged) = &carried(Weather { damaged: ALWAYS, ..FAIR })[0];
+        assert_eq!(carried(NetworkFaults { lost: ALWAYS, ..FAIR }).len(), 0);
+        let (_, damaged) = &carried(NetworkFaults { damaged: ALWAYS, ..FAIR })[0];
         let bits = damaged.iter().zip(b"there").map(|(is, was)| (is ^ was).count_ones());
         assert_eq!(bits.sum::<u32>(), 1);
-        let late = carried(Weather { delay_micros: (100_000, 200_000), ..FAIR });
+        let late = carried(NetworkFaults { delay_micros: (100_000, 200_000), ..FAIR });
         assert!(late[0].0 >= Duration::from_millis(100));
     }
 
     #[tokio::test]
     async fn the_weather_holds_in_both_directions() {
-        let places = Places::find(Ground::Relays).unwrap();
+        let places = NodeAddresses::find(NetworkMode::Relays).unwrap();
         let relays = Relays::start(&places, &mut Rng::of(7, "test")).await.unwrap();
-        relays.change(Weather { doubled: ALWAYS, ..FAIR });
+        relays.change(NetworkFaults { doubled: ALWAYS, ..FAIR });
         let one = UdpSocket::bind(places.bind[0]).await.unwrap();
         let other = UdpSocket::bind(places.bind[1]).await.unwrap();
         let (mut to, mut buffer) = (places.peers[1], [0; 4]);

@@ -4,40 +4,40 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use crate::oracles::verdict::Verdict;
+use crate::oracles::verdict::OracleVerdict;
 
 /// What came of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Report {
+pub struct ChaosReport {
     /// The seed that repeats the run's random choices.
     pub seed: u64,
     /// In the order in which they happened.
-    pub rows: Vec<Row>,
+    pub rows: Vec<FaultReportRow>,
 }
 
 /// What came of one fault.
 #[derive(Clone, Debug)]
-pub struct Row {
+pub struct FaultReportRow {
     /// Name of the fault.
     pub fault: &'static str,
     /// Its result.
-    pub came: Came,
+    pub came: FaultResult,
 }
 
 /// What came of a fault.
 #[derive(Clone, Debug)]
-pub enum Came {
+pub enum FaultResult {
     /// This machine cannot do it: why.
     Skipped(String),
     /// It happened.
-    Happened(Happened),
+    Happened(FaultOccurrence),
 }
 
 /// What a fault did, each time that it happened.
 #[derive(Clone, Debug)]
-pub struct Happened {
+pub struct FaultOccurrence {
     pub(crate) times: u32,
-    pub(crate) verdict: Verdict,
+    pub(crate) verdict: OracleVerdict,
     /// The longest time within which no write to some shard was acknowledged.
     pub(crate) away: Duration,
     /// The p99 latency before and during the fault.
@@ -48,17 +48,20 @@ pub struct Happened {
     pub(crate) notes: Vec<String>,
 }
 
-impl Report {
+impl ChaosReport {
     /// Takes in what came of a fault. One that has happened before has one row for all.
-    pub(crate) fn add(&mut self, row: Row) {
+    pub(crate) fn add(&mut self, row: FaultReportRow) {
         match (self.rows.iter_mut().find(|it| it.fault == row.fault), row.came) {
-            (None, came) => self.rows.push(Row { came, ..row }),
-            (Some(Row { came: Came::Happened(before), .. }), Came::Happened(happened)) => {
+            (None, came) => self.rows.push(FaultReportRow { came, ..row }),
+            (
+                Some(FaultReportRow { came: FaultResult::Happened(before), .. }),
+                FaultResult::Happened(happened),
+            ) => {
                 before.join(happened);
             }
             // What cannot be done cannot be done twice.
-            (Some(_), Came::Skipped(_)) => {}
-            (Some(before), came @ Came::Happened(_)) => before.came = came,
+            (Some(_), FaultResult::Skipped(_)) => {}
+            (Some(before), came @ FaultResult::Happened(_)) => before.came = came,
         }
     }
 
@@ -66,8 +69,8 @@ impl Report {
     pub fn violations(&self) -> impl Iterator<Item = (&'static str, &String)> {
         self.rows.iter().flat_map(|row| {
             let sentences = match &row.came {
-                Came::Skipped(_) => &[][..],
-                Came::Happened(happened) => &happened.verdict.sentences,
+                FaultResult::Skipped(_) => &[][..],
+                FaultResult::Happened(happened) => &happened.verdict.sentences,
             };
             sentences.iter().map(|it| (row.fault, it))
         })
@@ -75,19 +78,19 @@ impl Report {
 
     /// Whether any fault has happened: without one nothing is proven.
     pub fn has_happened(&self) -> bool {
-        self.rows.iter().any(|row| matches!(row.came, Came::Happened(_)))
+        self.rows.iter().any(|row| matches!(row.came, FaultResult::Happened(_)))
     }
 
     /// Faults that this machine cannot do.
     pub fn skipped(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.rows.iter().filter_map(|row| match &row.came {
-            Came::Skipped(why) => Some((row.fault, why.as_str())),
-            Came::Happened(_) => None,
+            FaultResult::Skipped(why) => Some((row.fault, why.as_str())),
+            FaultResult::Happened(_) => None,
         })
     }
 }
 
-impl Happened {
+impl FaultOccurrence {
     /// Whether all held that must.
     pub(crate) fn is_sound(&self) -> bool {
         self.verdict.sentences.is_empty()
@@ -105,11 +108,11 @@ impl Happened {
     }
 }
 
-impl Default for Happened {
+impl Default for FaultOccurrence {
     fn default() -> Self {
         Self {
             times: 1,
-            verdict: Verdict::default(),
+            verdict: OracleVerdict::default(),
             away: Duration::ZERO,
             p99: (None, None),
             missed: BTreeMap::new(),
@@ -118,7 +121,7 @@ impl Default for Happened {
     }
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for ChaosReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
@@ -136,13 +139,15 @@ impl fmt::Display for Report {
     }
 }
 
-impl fmt::Display for Row {
+impl fmt::Display for FaultReportRow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let happened = match &self.came {
-            Came::Skipped(why) => return write!(f, "| {} | SKIP: {why} | | | | | | |", self.fault),
-            Came::Happened(happened) => happened,
+            FaultResult::Skipped(why) => {
+                return write!(f, "| {} | SKIP: {why} | | | | | | |", self.fault);
+            }
+            FaultResult::Happened(happened) => happened,
         };
-        let Verdict { acknowledged, lost, twice, sentences } = &happened.verdict;
+        let OracleVerdict { acknowledged, lost, twice, sentences } = &happened.verdict;
         let result = if sentences.is_empty() { "ok" } else { "**violation**" };
         let ms = |it: Option<Duration>| {
             it.map_or("none".to_owned(), |it| format!("{} ms", it.as_millis()))

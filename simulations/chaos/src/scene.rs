@@ -9,18 +9,18 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use workload::chance::Rng;
 
-use crate::client::Client;
-use crate::cluster::{Cluster, Ground, NODES, Places};
-use crate::disk::Disk;
+use crate::client::ChaosClient;
+use crate::cluster::{NODES, NetworkMode, NodeAddresses, ProcessCluster};
+use crate::disk::SmallFileSystem;
 use crate::error::ChaosError;
-use crate::fault::Fault;
-use crate::ledger::{Ledger, Outcome};
-use crate::load::Load;
-use crate::operator::Operator;
-use crate::oracles::verdict::Verdict;
+use crate::fault::ChaosFault;
+use crate::ledger::{ClientHistory, ProbeOperationOutcome};
+use crate::load::ChaosLoad;
+use crate::operator::ChaosOperatorClient;
+use crate::oracles::verdict::OracleVerdict;
 use crate::oracles::{away, posts, probes};
 use crate::relay::Relays;
-use crate::report::Happened;
+use crate::report::FaultOccurrence;
 
 /// Operations of each client before a fault, and after it.
 const CALM_OPERATIONS: usize = 20;
@@ -40,7 +40,7 @@ const PANIC: &str = "panicked at";
 
 /// What all scenes of a run have in common.
 #[derive(Debug)]
-pub(crate) struct Stage<'a> {
+pub(crate) struct ChaosEnvironment<'a> {
     /// The program.
     pub(crate) roost: &'a Path,
     /// Where nodes store what they store.
@@ -53,19 +53,19 @@ pub(crate) struct Stage<'a> {
 
 /// A cluster to which something happens.
 #[derive(Debug)]
-pub struct Scene<'a> {
+pub struct ClusterUnderTest<'a> {
     /// Its processes.
-    pub cluster: Cluster,
+    pub cluster: ProcessCluster,
     /// Client for the operator's API.
-    pub operator: Operator,
+    pub operator: ChaosOperatorClient,
     /// What is drawn.
     pub chance: Rng,
     /// Small disks of the nodes, by number less one: given up when the nodes have ended.
-    pub(crate) disks: Vec<Disk>,
+    pub(crate) disks: Vec<SmallFileSystem>,
     relays: Option<Relays>,
-    stage: &'a Stage<'a>,
+    stage: &'a ChaosEnvironment<'a>,
     /// Clients at work, from when it has begun.
-    load: Option<Load>,
+    load: Option<ChaosLoad>,
     /// When it began.
     began: Instant,
     /// What began when, since then.
@@ -73,14 +73,18 @@ pub struct Scene<'a> {
     notes: Vec<String>,
 }
 
-impl<'a> Stage<'a> {
+impl<'a> ChaosEnvironment<'a> {
     /// Has something happen to a new cluster under load.
     ///
     /// # Errors
     ///
     /// [`ChaosError::Io`] and [`ChaosError::Stopped`]; what does not hold is a part of what happened.
-    pub(crate) fn play(&'a self, fault: &Fault, mut chance: Rng) -> Result<Happened, ChaosError> {
-        let mut happened = Happened::default();
+    pub(crate) fn play(
+        &'a self,
+        fault: &ChaosFault,
+        mut chance: Rng,
+    ) -> Result<FaultOccurrence, ChaosError> {
+        let mut happened = FaultOccurrence::default();
         let mut scene = match self.open(fault, &mut chance) {
             Err(ChaosError::Broken(what)) => {
                 happened.verdict.say(what);
@@ -103,18 +107,22 @@ impl<'a> Stage<'a> {
         Ok(happened)
     }
 
-    fn open(&'a self, fault: &Fault, chance: &mut Rng) -> Result<Scene<'a>, ChaosError> {
-        let places = Places::find(fault.ground)?;
+    fn open(
+        &'a self,
+        fault: &ChaosFault,
+        chance: &mut Rng,
+    ) -> Result<ClusterUnderTest<'a>, ChaosError> {
+        let places = NodeAddresses::find(fault.ground)?;
         let relays = match fault.ground {
-            Ground::Relays => Some(self.runtime.block_on(Relays::start(&places, chance))?),
-            Ground::Loopback | Ground::Wires => None,
+            NetworkMode::Relays => Some(self.runtime.block_on(Relays::start(&places, chance))?),
+            NetworkMode::Loopback | NetworkMode::Wires => None,
         };
-        let mut cluster = Cluster::new(self.roost, self.folder, places)?;
+        let mut cluster = ProcessCluster::new(self.roost, self.folder, places)?;
         for node in 1..=NODES {
             cluster.start(node)?;
         }
-        let operator = Operator::new(&cluster.operator()?);
-        let mut scene = Scene {
+        let operator = ChaosOperatorClient::new(&cluster.operator()?);
+        let mut scene = ClusterUnderTest {
             cluster,
             operator,
             chance: chance.clone(),
@@ -133,11 +141,15 @@ impl<'a> Stage<'a> {
     }
 }
 
-impl Scene<'_> {
-    fn play(&mut self, fault: &Fault, happened: &mut Happened) -> Result<(), ChaosError> {
+impl ClusterUnderTest<'_> {
+    fn play(
+        &mut self,
+        fault: &ChaosFault,
+        happened: &mut FaultOccurrence,
+    ) -> Result<(), ChaosError> {
         let (urls, token) = (self.cluster.urls().to_vec(), self.cluster.operator()?);
-        let client = Client::new(fault.passing);
-        let start = Load::start(&urls, &client, &token, &mut self.chance);
+        let client = ChaosClient::new(fault.passing);
+        let start = ChaosLoad::start(&urls, &client, &token, &mut self.chance);
         let load = self.load.insert(self.stage.runtime.block_on(start)?);
         self.began = load.began();
         self.load_goes_on()?;
@@ -168,7 +180,7 @@ impl Scene<'_> {
 
     /// Waits until each client has finished [`CALM_OPERATIONS`] more operations.
     pub(crate) fn load_goes_on(&mut self) -> Result<(), ChaosError> {
-        let finished = |scene: &Self| scene.load.as_ref().map_or_default(Load::finished);
+        let finished = |scene: &Self| scene.load.as_ref().map_or_default(ChaosLoad::finished);
         let before = finished(self);
         // Each operation has its own timeout, so a slow machine only takes longer.
         for count in 1..=CALM_OPERATIONS {
@@ -225,7 +237,7 @@ impl Scene<'_> {
         self.phases.push((name.into(), self.began.elapsed()));
     }
 
-    fn note_phases(&mut self, ledger: &Ledger, end: Duration) {
+    fn note_phases(&mut self, ledger: &ClientHistory, end: Duration) {
         let ends = self.phases.iter().skip(1).map(|(_, at)| *at).chain([end]);
         let notes = self.phases.iter().zip(ends).map(|((name, start), end)| {
             let within = *start..end;
@@ -306,7 +318,7 @@ impl Scene<'_> {
     ///
     /// # Errors
     ///
-    /// As [`Scene::leaders`].
+    /// As [`ClusterUnderTest::leaders`].
     pub fn busiest(&mut self) -> Result<usize, ChaosError> {
         let leaders = self.leaders()?;
         let led = |node: &usize| leaders.iter().filter(|it| *it == node).count();
@@ -351,7 +363,7 @@ impl Scene<'_> {
 }
 
 /// Checks that answers took no longer than before.
-fn check_unnoticed(happened: &mut Happened) {
+fn check_unnoticed(happened: &mut FaultOccurrence) {
     let (before, during) = happened.p99;
     if let (Some(before), Some(during)) = (before, during)
         && during > 2 * before + UNNOTICED
@@ -362,20 +374,27 @@ fn check_unnoticed(happened: &mut Happened) {
 }
 
 /// Checks all answers that clients received.
-fn judge(ledger: &Ledger, fault: Range<Duration>, load: Range<Duration>, happened: &mut Happened) {
+fn judge(
+    ledger: &ClientHistory,
+    fault: Range<Duration>,
+    load: Range<Duration>,
+    happened: &mut FaultOccurrence,
+) {
     let mut numbers: Vec<_> = ledger.operations.iter().map(|it| it.probe).collect();
     numbers.sort_unstable();
     numbers.dedup();
-    let mut verdict = Verdict::default();
+    let mut verdict = OracleVerdict::default();
     for probe in numbers {
         let own = ledger.operations.iter().filter(|it| it.probe == probe);
         verdict += probes::judge(&own.collect::<Vec<_>>());
     }
     for operation in &ledger.operations {
         match &operation.outcome {
-            Outcome::Done { .. } => {}
-            Outcome::Refused(code) => verdict.say(format!("refused with {code}: {operation:?}")),
-            Outcome::Unknown => verdict.say(format!("never answered: {operation:?}")),
+            ProbeOperationOutcome::Done { .. } => {}
+            ProbeOperationOutcome::Refused(code) => {
+                verdict.say(format!("refused with {code}: {operation:?}"));
+            }
+            ProbeOperationOutcome::Unknown => verdict.say(format!("never answered: {operation:?}")),
         }
     }
     for wall in &ledger.walls {

@@ -32,9 +32,9 @@ const WATCHED: Duration = Duration::from_secs(2);
 
 /// A client at one address.
 #[derive(Debug)]
-pub(crate) struct Stranger(Endpoint);
+pub(crate) struct ForeignQuicClient(Endpoint);
 
-impl Stranger {
+impl ForeignQuicClient {
     /// One that believes whatever nodes say of themselves, and has no certificate or one that it made itself. Call
     /// it where tasks can be started.
     pub(crate) fn new(own_certificate: bool) -> Result<Self, ChaosError> {
@@ -63,7 +63,7 @@ pub(crate) async fn first_datagram() -> Result<Vec<u8>, ChaosError> {
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await;
     let socket = socket.map_err(ChaosError::io("a socket"))?;
     let to = socket.local_addr().map_err(ChaosError::io("a socket"))?;
-    let stranger = Stranger::new(false)?;
+    let stranger = ForeignQuicClient::new(false)?;
     let begun = stranger.0.connect(to, "n1").map_err(|it| ChaosError::broken(it.to_string()))?;
     let mut bytes = vec![0; FIRST_BYTES_MAX];
     let heard = timeout(WATCHED, socket.recv(&mut bytes)).await;
@@ -76,7 +76,8 @@ pub(crate) async fn first_datagram() -> Result<Vec<u8>, ChaosError> {
 fn config(own_certificate: bool) -> Result<ClientConfig, Box<dyn std::error::Error>> {
     let config = rustls::ClientConfig::builder_with_provider(Arc::new(default_provider()));
     let config = config.with_protocol_versions(&[&TLS13])?;
-    let config = config.dangerous().with_custom_certificate_verifier(Arc::new(Credulous));
+    let config =
+        config.dangerous().with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate));
     let mut config = if own_certificate {
         let CertifiedKey { cert, signing_key } = generate_simple_self_signed(["n1".to_owned()])?;
         let key = PrivatePkcs8KeyDer::from(signing_key.serialize_der());
@@ -90,9 +91,9 @@ fn config(own_certificate: bool) -> Result<ClientConfig, Box<dyn std::error::Err
 
 /// A certificate verifier that accepts every certificate.
 #[derive(Debug)]
-struct Credulous;
+struct AcceptAnyCertificate;
 
-impl ServerCertVerifier for Credulous {
+impl ServerCertVerifier for AcceptAnyCertificate {
     fn verify_server_cert(
         &self,
         _certificate: &CertificateDer<'_>,

@@ -9,9 +9,9 @@ use crate::error::ChaosError;
 
 /// strace at work. It lets the process go when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Traced(Child);
+pub(crate) struct StraceGuard(Child);
 
-impl Traced {
+impl StraceGuard {
     /// Follows all threads of a process, and does to its fsyncs what the expressions say. What it sees of
     /// them is written to a file.
     ///
@@ -30,7 +30,7 @@ impl Traced {
     }
 }
 
-impl Drop for Traced {
+impl Drop for StraceGuard {
     fn drop(&mut self) {
         // Not killed: it has to let go of what it follows. It may have ended already.
         if let Some(pid) = Pid::from_raw(self.0.id().cast_signed()) {

@@ -95,9 +95,9 @@ pub fn place(node: usize, port: u16) -> SocketAddr {
 
 /// Routes on which the router silently drops packets, until this is dropped.
 #[derive(Debug)]
-pub struct Lost(Vec<(usize, usize)>);
+pub struct BlackholeRoutes(Vec<(usize, usize)>);
 
-impl Lost {
+impl BlackholeRoutes {
     /// Whatever is sent from one node to another.
     ///
     /// # Errors
@@ -116,7 +116,7 @@ impl Lost {
     }
 }
 
-impl Drop for Lost {
+impl Drop for BlackholeRoutes {
     fn drop(&mut self) {
         for (from, to) in &self.0 {
             // A rule that stays shows later, in the wait for the nodes to reconnect.
@@ -127,12 +127,12 @@ impl Drop for Lost {
 
 /// A client on the wire of a node, until it is gone without a word.
 #[derive(Debug)]
-pub struct Guest {
+pub struct NamespaceClient {
     node: usize,
     is_gone: bool,
 }
 
-impl Guest {
+impl NamespaceClient {
     /// Comes.
     ///
     /// # Errors
@@ -178,7 +178,7 @@ impl Guest {
     }
 }
 
-impl Drop for Guest {
+impl Drop for NamespaceClient {
     fn drop(&mut self) {
         // If this fails, the next user of the address finds it taken, and reports that.
         self.is_done(if self.is_gone { "rule" } else { "address" }, "del");

@@ -2,9 +2,9 @@
 
 /// A stream of random numbers.
 #[derive(Clone, Debug)]
-pub struct Chance(u64);
+pub struct Xorshift64(u64);
 
-impl Chance {
+impl Xorshift64 {
     /// The stream of a seed.
     pub fn of(seed: u64) -> Self {
         // A state of zero would stay zero.

@@ -46,7 +46,7 @@ pub fn write(file: &Path, inputs: &[Vec<u8>]) -> io::Result<()> {
     let kept = before.split(FOUND).next().unwrap_or_default().trim_end();
     let mut text = if kept.is_empty() { String::new() } else { format!("{kept}\n\n") };
     text += FOUND;
-    text.extend(inputs.iter().map(|input| format!("\n{}", Line(input))));
+    text.extend(inputs.iter().map(|input| format!("\n{}", CorpusLine(input))));
     if let Some(folder) = file.parent() {
         fs::create_dir_all(folder)?;
     }
@@ -55,9 +55,9 @@ pub fn write(file: &Path, inputs: &[Vec<u8>]) -> io::Result<()> {
 
 /// An input as it stands in a file.
 #[derive(Clone, Copy, Debug)]
-pub struct Line<'a>(pub &'a [u8]);
+pub struct CorpusLine<'a>(pub &'a [u8]);
 
-impl fmt::Display for Line<'_> {
+impl fmt::Display for CorpusLine<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let last = self.0.len().saturating_sub(1);
         for (at, byte) in self.0.iter().enumerate() {
@@ -103,7 +103,7 @@ mod tests {
     fn every_byte_comes_back() {
         let all: Vec<u8> = (0..=255).collect();
         for input_of in [&all[..], b"# no comment", b"a space ", b" ", b"\\x", b"\"'"] {
-            let line = Line(input_of).to_string();
+            let line = CorpusLine(input_of).to_string();
             assert!(line.is_ascii() && !line.starts_with('#') && !line.ends_with(' '), "{line}");
             assert_eq!(input(&line).as_deref(), Some(input_of), "{line}");
         }

@@ -24,9 +24,9 @@ unsafe extern "C" fn __sanitizer_cov_8bit_counters_init(first: *mut u8, end: *mu
 
 /// What was reached so far, and how often at most: a bit for each magnitude.
 #[derive(Debug, Default)]
-pub struct Reached(Vec<u8>);
+pub struct CoverageMap(Vec<u8>);
 
-impl Reached {
+impl CoverageMap {
     /// Whether the program counts.
     pub fn is_counted() -> bool {
         COUNT.load(Ordering::Relaxed) > 0

@@ -5,24 +5,24 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use std::{process, thread};
 
-use crate::corpus::Line;
+use crate::corpus::CorpusLine;
 
 /// How long one input may take.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Watches one hunt, until it is dropped.
 #[derive(Debug)]
-pub struct Guard(Arc<Mutex<State>>);
+pub struct HangGuard(Arc<Mutex<HangGuardState>>);
 
 #[derive(Debug, Default)]
-struct State {
+struct HangGuardState {
     /// Counts the inputs.
     number: u64,
     input: Vec<u8>,
     is_over: bool,
 }
 
-impl Guard {
+impl HangGuard {
     /// Watches the hunt of a target.
     pub fn new(target: &'static str) -> Self {
         let state = Arc::default();
@@ -39,14 +39,14 @@ impl Guard {
     }
 }
 
-impl Drop for Guard {
+impl Drop for HangGuard {
     fn drop(&mut self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).is_over = true;
     }
 }
 
 #[expect(clippy::disallowed_methods, reason = "whoever turns in circles cannot look at a clock")]
-fn begin(target: &'static str, state: Arc<Mutex<State>>) {
+fn begin(target: &'static str, state: Arc<Mutex<HangGuardState>>) {
     thread::spawn(move || {
         let (mut last, mut waited) = (0, Duration::ZERO);
         loop {
@@ -59,7 +59,7 @@ fn begin(target: &'static str, state: Arc<Mutex<State>>) {
             waited = if state.number == last { waited + pause } else { Duration::ZERO };
             last = state.number;
             if waited >= TIMEOUT {
-                eprintln!("{target} takes for ever: {}", Line(&state.input));
+                eprintln!("{target} takes for ever: {}", CorpusLine(&state.input));
                 process::abort();
             }
         }

@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{env, io, process};
 
-use crate::chance::Chance;
-use crate::corpus::{self, Line};
-use crate::coverage::Reached;
-use crate::guard::Guard;
+use crate::chance::Xorshift64;
+use crate::corpus::{self, CorpusLine};
+use crate::coverage::CoverageMap;
+use crate::guard::HangGuard;
 use crate::mutation::mutate;
 use crate::target::Target;
-use crate::watch::{Mishap, watch};
+use crate::watch::{FuzzFailure, watch};
 
 /// Most attempts to shorten a failing input.
 const CUTS_MAX: u32 = 2_000;
@@ -21,7 +21,7 @@ const CUTS_MAX: u32 = 2_000;
 const KEPT_MAX: (usize, usize) = (48, 8_192);
 
 /// How it is hunted.
-struct Order {
+struct FuzzOptions {
     /// For how long. None: through the same inputs each time.
     duration: Option<Duration>,
     /// Whether the inputs that are found replace those in the source.
@@ -29,11 +29,11 @@ struct Order {
 }
 
 /// A hunt under way.
-struct Hunt<'a, C> {
+struct FuzzRun<'a, C> {
     target: &'a Target,
     check: &'a C,
-    guard: Guard,
-    reached: Reached,
+    guard: HangGuard,
+    reached: CoverageMap,
     inputs: Vec<Vec<u8>>,
     tried: u64,
 }
@@ -44,13 +44,13 @@ struct Hunt<'a, C> {
 ///
 /// What is wrong, with the input.
 pub fn hunt(target: &Target, check: &impl Fn(&[u8])) -> Result<(), String> {
-    let order = Order::given()?;
-    let _alone = Alone::new()?;
-    let mut hunt = Hunt {
+    let order = FuzzOptions::given()?;
+    let _alone = FuzzRunLock::new()?;
+    let mut hunt = FuzzRun {
         target,
         check,
-        guard: Guard::new(target.name),
-        reached: Reached::default(),
+        guard: HangGuard::new(target.name),
+        reached: CoverageMap::default(),
         inputs: Vec::new(),
         tried: 0,
     };
@@ -67,7 +67,7 @@ pub fn hunt(target: &Target, check: &impl Fn(&[u8])) -> Result<(), String> {
     hunt.keep(&order).map_err(|it| it.to_string())
 }
 
-impl Order {
+impl FuzzOptions {
     #[expect(clippy::disallowed_methods, reason = "whoever runs it says for how long")]
     fn given() -> Result<Self, String> {
         let seconds = env::var("ROOST_FUZZ_SECONDS").ok();
@@ -77,12 +77,13 @@ impl Order {
     }
 }
 
-impl<C: Fn(&[u8])> Hunt<'_, C> {
+impl<C: Fn(&[u8])> FuzzRun<'_, C> {
     #[expect(clippy::disallowed_methods, reason = "a person's time is limited")]
-    fn go_on(&mut self, order: &Order) -> Result<(), String> {
+    fn go_on(&mut self, order: &FuzzOptions) -> Result<(), String> {
         let began = Instant::now();
-        let mut chance =
-            Chance::of(order.duration.map_or(0, |_| RandomState::new().hash_one(process::id())));
+        let mut chance = Xorshift64::of(
+            order.duration.map_or(0, |_| RandomState::new().hash_one(process::id())),
+        );
         while order.duration.map_or(self.tried < self.target.inputs, |it| began.elapsed() < it) {
             let input = self.next(&mut chance);
             if self.attempt(&input)? > 0 {
@@ -91,7 +92,7 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
         }
         if order.duration.is_some() {
             let (name, tried, kept) = (self.target.name, self.tried, self.inputs.len());
-            let counted = if Reached::is_counted() { "" } else { "; nothing was counted" };
+            let counted = if CoverageMap::is_counted() { "" } else { "; nothing was counted" };
             eprintln!(
                 "{name}: {tried} inputs, {} places, {kept} kept{counted}",
                 self.reached.count()
@@ -101,7 +102,7 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
     }
 
     /// An input made of one that is there, the last ones more often.
-    fn next(&self, chance: &mut Chance) -> Vec<u8> {
+    fn next(&self, chance: &mut Xorshift64) -> Vec<u8> {
         /// How many are the last ones.
         const LAST: usize = 16;
         let all = &self.inputs[..];
@@ -126,7 +127,7 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
     }
 
     /// Says what is wrong, with the shortest input that shows it.
-    fn failure(&self, mut input: Vec<u8>, mut mishap: Mishap) -> String {
+    fn failure(&self, mut input: Vec<u8>, mut mishap: FuzzFailure) -> String {
         let (mut piece, mut cuts) = (input.len().div_ceil(2), 0);
         while piece > 0 && cuts < CUTS_MAX {
             let mut at = 0;
@@ -143,20 +144,20 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
             piece /= 2;
         }
         let (name, file) = (self.target.name, corpus::kept(self.target.name));
-        format!("{name} {mishap}\n  {}\nKeep it in {}", Line(&input), file.display())
+        format!("{name} {mishap}\n  {}\nKeep it in {}", CorpusLine(&input), file.display())
     }
 
     /// Saves the inputs for the next hunt and, on request, stores in the source the shortest ones
     /// that reach all coverage.
-    fn keep(mut self, order: &Order) -> io::Result<()> {
-        if order.duration.is_none() || !Reached::is_counted() {
+    fn keep(mut self, order: &FuzzOptions) -> io::Result<()> {
+        if order.duration.is_none() || !CoverageMap::is_counted() {
             return Ok(());
         }
         corpus::write(&corpus::found(self.target.name), &self.inputs)?;
         if !order.keeps {
             return Ok(());
         }
-        self.reached = Reached::default();
+        self.reached = CoverageMap::default();
         for seed in &self.target.seeds {
             self.reached.add(&mut || (self.check)(seed));
         }
@@ -175,20 +176,20 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
 }
 
 /// Excludes other hunts: coverage counters are shared by all threads.
-struct Alone;
+struct FuzzRunLock;
 
 static IS_TAKEN: AtomicBool = AtomicBool::new(false);
 
-impl Alone {
+impl FuzzRunLock {
     fn new() -> Result<Self, String> {
-        if Reached::is_counted() && IS_TAKEN.swap(true, Ordering::Relaxed) {
+        if CoverageMap::is_counted() && IS_TAKEN.swap(true, Ordering::Relaxed) {
             return Err("where places are counted, run one test after the other".to_owned());
         }
         Ok(Self)
     }
 }
 
-impl Drop for Alone {
+impl Drop for FuzzRunLock {
     fn drop(&mut self) {
         IS_TAKEN.store(false, Ordering::Relaxed);
     }

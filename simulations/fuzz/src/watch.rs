@@ -2,11 +2,10 @@
 
 use std::any::Any;
 use std::cell::Cell;
-use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::sync::OnceLock;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fmt, thread};
 
 use crate::memory::most_held;
 
@@ -26,7 +25,7 @@ thread_local! {
 
 /// What happened.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Mishap {
+pub enum FuzzFailure {
     /// It panicked, with these words.
     Panic(String),
     /// It took this long.
@@ -39,20 +38,20 @@ pub enum Mishap {
 ///
 /// # Errors
 ///
-/// [`Mishap`]
-pub fn watch(check: &impl Fn(&[u8]), input: &[u8], growth: usize) -> Result<(), Mishap> {
+/// [`FuzzFailure`]
+pub fn watch(check: &impl Fn(&[u8]), input: &[u8], growth: usize) -> Result<(), FuzzFailure> {
     let mut result = Ok(());
     for _ in 0..TRIES {
         result = once(check, input, growth);
         match result {
-            Ok(()) | Err(Mishap::Panic(_)) => return result,
-            Err(Mishap::Long(_) | Mishap::Much(_)) => {}
+            Ok(()) | Err(FuzzFailure::Panic(_)) => return result,
+            Err(FuzzFailure::Long(_) | FuzzFailure::Much(_)) => {}
         }
     }
     result
 }
 
-impl Mishap {
+impl FuzzFailure {
     /// Whether something of the same kind happened.
     pub fn is_like(&self, other: &Self) -> bool {
         match (self, other) {
@@ -64,7 +63,7 @@ impl Mishap {
     }
 }
 
-impl fmt::Display for Mishap {
+impl fmt::Display for FuzzFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Panic(words) => write!(f, "panics: {words}"),
@@ -74,16 +73,16 @@ impl fmt::Display for Mishap {
     }
 }
 
-fn once(check: &impl Fn(&[u8]), input: &[u8], growth: usize) -> Result<(), Mishap> {
+fn once(check: &impl Fn(&[u8]), input: &[u8], growth: usize) -> Result<(), FuzzFailure> {
     let (began, mut caught) = (now(), Ok(()));
     let held = most_held(|| caught = quietly(|| check(input)));
     let (lasted, held_max) = (began.elapsed(), HELD_BYTES + growth * input.len());
     if let Err(panic) = caught {
-        Err(Mishap::Panic(words(&*panic)))
+        Err(FuzzFailure::Panic(words(&*panic)))
     } else if lasted > DURATION_MAX {
-        Err(Mishap::Long(lasted))
+        Err(FuzzFailure::Long(lasted))
     } else if held > held_max {
-        Err(Mishap::Much(held))
+        Err(FuzzFailure::Much(held))
     } else {
         Ok(())
     }
@@ -129,8 +128,8 @@ mod tests {
             b"much" => drop(black_box(vec![0_u8; 2 * HELD_BYTES])),
             _ => {}
         };
-        assert_eq!(watch(&check, b"panic", 1), Err(Mishap::Panic("on purpose".to_owned())));
-        assert_eq!(watch(&check, b"much", 1), Err(Mishap::Much(2 * HELD_BYTES)));
+        assert_eq!(watch(&check, b"panic", 1), Err(FuzzFailure::Panic("on purpose".to_owned())));
+        assert_eq!(watch(&check, b"much", 1), Err(FuzzFailure::Much(2 * HELD_BYTES)));
         assert_eq!(watch(&check, b"much", HELD_BYTES), Ok(()));
         assert_eq!(watch(&check, b"", 1), Ok(()));
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
-use probe::{Knob, Mutant, Point, Seen};
-pub use simulator::world::setup::Look;
+use probe::{Knob, Mutant, Point, ProbeReport};
+pub use simulator::world::setup::ObservationOptions;
 
 use crate::finding::Finding;
 use crate::scenario::Scenario;
@@ -15,7 +15,7 @@ use crate::{executors, nodes, world};
 
 /// A kind of world.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Realm {
+pub enum WorldKind {
     /// Executors over ledgers in memory: all faults of a ledger, dozens of seeds a second.
     Executors,
     /// Whole nodes: Raft, log, executors, over simulated disks, clocks and network.
@@ -24,9 +24,9 @@ pub enum Realm {
 
 /// One seed in one of the worlds, and what is different about it.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Case {
+pub struct SeedCase {
     /// Which world.
-    pub realm: Realm,
+    pub realm: WorldKind,
     /// All that happens follows from it.
     pub seed: u64,
     /// The scenario that narrows it.
@@ -39,7 +39,7 @@ pub struct Case {
 
 /// What came of a case.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Ran {
+pub struct CaseResult {
     /// All of it, in a line.
     pub line: String,
     /// How many faults of each class came up.
@@ -47,14 +47,14 @@ pub struct Ran {
     /// How much of what happened.
     pub sums: Vec<(&'static str, u64)>,
     /// What was seen of the program.
-    pub seen: Seen,
+    pub seen: ProbeReport,
     /// The timeline, if it was recorded.
     pub timeline: Timeline,
     /// The first thing that was wrong.
     pub finding: Option<Finding>,
 }
 
-impl Realm {
+impl WorldKind {
     /// Every kind of world.
     pub const ALL: [Self; 2] = [Self::Executors, Self::Nodes];
 
@@ -71,7 +71,7 @@ impl Realm {
         let (mut workloads, mut classes) = (catalogue::names(), world::plan::CLASSES.to_vec());
         if self == Self::Nodes {
             workloads.extend([nodes::plan::SOCKETS, nodes::plan::OPERATIONS, nodes::plan::PRIVACY]);
-            classes = nodes::faults::Class::ALL.map(nodes::faults::Class::name).to_vec();
+            classes = nodes::faults::FaultClass::ALL.map(nodes::faults::FaultClass::name).to_vec();
             classes.extend(nodes::sockets::plan::CLASSES);
         }
         let mut faults = scenario.faults.iter().flatten().chain(scenario.fixed.classes());
@@ -91,23 +91,23 @@ impl Realm {
     }
 }
 
-impl Case {
+impl SeedCase {
     /// A seed as it is.
-    pub fn new(realm: Realm, seed: u64) -> Self {
+    pub fn new(realm: WorldKind, seed: u64) -> Self {
         Self { realm, seed, scenario: Scenario::default(), mutant: None, is_usual: false }
     }
 
     /// Runs it to its end.
-    pub fn run(&self) -> Ran {
-        self.look(Look::default())
+    pub fn run(&self) -> CaseResult {
+        self.look(ObservationOptions::default())
     }
 
     /// Runs it to its end, and looks at it.
-    pub fn look(&self, look: Look) -> Ran {
+    pub fn look(&self, look: ObservationOptions) -> CaseResult {
         match self.realm {
-            Realm::Executors => {
+            WorldKind::Executors => {
                 let report = executors::run(self.of_executors(), look);
-                Ran {
+                CaseResult {
                     line: self.line(&report),
                     sums: report.sums(),
                     events: report.events,
@@ -116,9 +116,9 @@ impl Case {
                     finding: report.violation,
                 }
             }
-            Realm::Nodes => {
+            WorldKind::Nodes => {
                 let report = nodes::run::run(self.of_nodes(), look);
-                Ran {
+                CaseResult {
                     line: self.line(&report),
                     sums: report.sums(),
                     events: report.events,
@@ -135,8 +135,8 @@ impl Case {
     #[must_use]
     pub fn explicit(&self) -> Self {
         let scenario = match self.realm {
-            Realm::Executors => self.of_executors().explicit(),
-            Realm::Nodes => self.of_nodes().explicit(),
+            WorldKind::Executors => self.of_executors().explicit(),
+            WorldKind::Nodes => self.of_nodes().explicit(),
         };
         Self { scenario, ..self.clone() }
     }
@@ -158,14 +158,18 @@ impl Case {
         format!("cargo sim replay --scenario {} --trace", path.display())
     }
 
-    fn of_executors(&self) -> executors::Plan {
-        let mut plan = executors::Plan::of(self.seed, &self.scenario);
+    fn of_executors(&self) -> executors::ExecutorSeedPlan {
+        let mut plan = executors::ExecutorSeedPlan::of(self.seed, &self.scenario);
         plan.setting.mutant = self.mutant;
         plan
     }
 
-    fn of_nodes(&self) -> nodes::plan::Plan {
-        let of = if self.is_usual { nodes::plan::Plan::usual } else { nodes::plan::Plan::of };
+    fn of_nodes(&self) -> nodes::plan::NodeSeedPlan {
+        let of = if self.is_usual {
+            nodes::plan::NodeSeedPlan::usual
+        } else {
+            nodes::plan::NodeSeedPlan::of
+        };
         let mut plan = of(self.seed, &self.scenario);
         plan.setting.mutant = self.mutant;
         plan
@@ -187,7 +191,7 @@ impl Case {
 }
 
 /// The command that repeats it, unless it is narrowed: then a file does.
-impl fmt::Display for Case {
+impl fmt::Display for SeedCase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { realm, seed, mutant, is_usual, .. } = self;
         write!(f, "cargo sim replay --world {} --seed {seed}", realm.name())?;

@@ -5,35 +5,35 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use probe::{Seen, Setting, setting};
+use probe::{ProbeConfig, ProbeReport, setting};
 
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
 use crate::scenario::Scenario;
 use crate::timeline::Timeline;
-use crate::workloads::catalogue::{self, Shape};
-use crate::world::cluster::{BEGINNING, Counts, World};
+use crate::workloads::catalogue::{self, WorldShape};
+use crate::world::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldCounts};
 use crate::world::run::text;
-use crate::world::setup::{Look, Subject};
+use crate::world::setup::{ObservationOptions, SystemUnderTest};
 use crate::{stir, world};
 
 /// Everything that is drawn before anything happens.
 #[derive(Clone, Debug)]
-pub struct Plan {
-    world: world::plan::Plan,
+pub struct ExecutorSeedPlan {
+    world: world::plan::WorldPlan,
     workloads: Vec<&'static str>,
-    shape: Shape,
+    shape: WorldShape,
     /// The mutant, points and knobs of the program.
-    pub setting: Setting,
+    pub setting: ProbeConfig,
 }
 
-impl Plan {
+impl ExecutorSeedPlan {
     /// The plan of a seed, narrowed to a scenario.
     pub fn of(seed: u64, scenario: &Scenario) -> Self {
         // Another order of draws from this stream would change the meaning of every seed.
         let mut chance = Rng::of(seed, "plan");
         let workloads = catalogue::draw(seed, &mut chance, &catalogue::FIRST);
-        let mut world = world::plan::Plan::draw(seed, scenario, &mut chance);
+        let mut world = world::plan::WorldPlan::draw(seed, scenario, &mut chance);
         let pull_above_followers = chance.within(256..=290);
 
         let workloads = scenario.workloads(&catalogue::names(), &workloads);
@@ -41,7 +41,8 @@ impl Plan {
             // Its wake-ups are due in weeks. A message that waits for room among them would not settle.
             world.knobs.wake_ups_max = world.knobs.wake_ups_max.max(32);
         }
-        let shape = Shape { shards: world.shards, pull_above_followers, has_public_feed: false };
+        let shape =
+            WorldShape { shards: world.shards, pull_above_followers, has_public_feed: false };
         Self { world, workloads, shape, setting: stir::setting(seed, scenario) }
     }
 
@@ -58,13 +59,13 @@ impl Plan {
 
 /// What came of a seed.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Report {
+pub struct ExecutorSeedReport {
     /// The seed.
     pub seed: u64,
     /// The hash over everything that happened; without one when it panicked.
     pub hash: String,
     /// How much happened.
-    pub counts: Counts,
+    pub counts: ExecutorWorldCounts,
     /// How long it took, in seconds of virtual time.
     pub seconds: u64,
     /// Which workloads ran.
@@ -72,7 +73,7 @@ pub struct Report {
     /// How many faults of each class came up.
     pub events: BTreeMap<&'static str, u64>,
     /// What was seen of the program.
-    pub seen: Seen,
+    pub seen: ProbeReport,
     /// The timeline, if it was recorded.
     pub timeline: Timeline,
     /// The first thing that was wrong.
@@ -80,24 +81,24 @@ pub struct Report {
 }
 
 /// Runs a plan to its end.
-pub fn run(plan: Plan, look: Look) -> Report {
+pub fn run(plan: ExecutorSeedPlan, look: ObservationOptions) -> ExecutorSeedReport {
     let (seed, workloads) = (plan.world.seed, plan.workloads.clone());
     let _in_force = plan.setting.enforce();
     let ran = catch_unwind(AssertUnwindSafe(|| {
-        let subject = Subject {
+        let subject = SystemUnderTest {
             crews: catalogue::crews(seed, &workloads, &plan.shape, &plan.world.scenario),
             registry: Arc::new(catalogue::registry(&plan.shape)),
             allows_dead_letters: catalogue::allows_dead_letters,
             stir: setting::stir,
         };
-        let mut world = World::new(plan.world, look, subject);
+        let mut world = ExecutorWorld::new(plan.world, look, subject);
         world.live();
         report(&world, plan.workloads)
     }));
-    ran.unwrap_or_else(|panic| Report {
+    ran.unwrap_or_else(|panic| ExecutorSeedReport {
         seed,
         hash: "-".to_owned(),
-        counts: Counts::default(),
+        counts: ExecutorWorldCounts::default(),
         seconds: 0,
         workloads,
         events: BTreeMap::new(),
@@ -107,10 +108,10 @@ pub fn run(plan: Plan, look: Look) -> Report {
     })
 }
 
-fn report(world: &World, workloads: Vec<&'static str>) -> Report {
+fn report(world: &ExecutorWorld, workloads: Vec<&'static str>) -> ExecutorSeedReport {
     let seen = setting::seen();
     let overfull = seen.overfull.as_ref().map(|it| Oracle::Bounds.finds(it.as_str()));
-    Report {
+    ExecutorSeedReport {
         seed: world.plan.seed,
         hash: world.trace.to_string(),
         counts: world.counts,
@@ -123,10 +124,10 @@ fn report(world: &World, workloads: Vec<&'static str>) -> Report {
     }
 }
 
-impl Report {
+impl ExecutorSeedReport {
     /// How much of what happened.
     pub fn sums(&self) -> Vec<(&'static str, u64)> {
-        let Counts { events, calls, faults, unknown, lives, senders } = self.counts;
+        let ExecutorWorldCounts { events, calls, faults, unknown, lives, senders } = self.counts;
         vec![
             ("seconds", self.seconds),
             ("events", events),
@@ -139,10 +140,10 @@ impl Report {
     }
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for ExecutorSeedReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, hash, counts, seconds, workloads, violation, .. } = self;
-        let Counts { events, calls, faults, unknown, lives, .. } = counts;
+        let ExecutorWorldCounts { events, calls, faults, unknown, lives, .. } = counts;
         let violations = u8::from(violation.is_some());
         write!(f, "seed {seed} hash {hash} events {events} commands {calls} unknown {unknown} ")?;
         write!(f, "lives {lives} virtual {seconds} s faults {faults} {} ", workloads.join("+"))?;

@@ -4,22 +4,23 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use bytes::Bytes;
-use entity::registry::{Family, Live, Outcome, Ran, Registry};
+use entity::registry::{EntityActivation, HandlerResult, KindDescriptor, Outcome, Registry};
 use entity::setting::Settings;
-use entity::transaction::{Effects, Order, Range, Read, Scope, State};
+use entity::transaction::{Effects, Order, Range, Read, RowSource, TransactionScope};
 use entity::{Address, Caller, Id, Release, Time};
 
 use crate::golden::service::folder_of;
-use crate::workloads::catalogue::{self, Shape};
+use crate::workloads::catalogue::{self, WorldShape};
 
 /// What there is.
-const SHAPE: Shape = Shape { shards: 4, pull_above_followers: 256, has_public_feed: false };
+const SHAPE: WorldShape =
+    WorldShape { shards: 4, pull_above_followers: 256, has_public_feed: false };
 
 /// Rows of one entity, all in memory.
 #[derive(Default)]
-struct Rows(BTreeMap<Vec<u8>, Bytes>);
+struct HandlerTestRows(BTreeMap<Vec<u8>, Bytes>);
 
-impl State for Rows {
+impl RowSource for HandlerTestRows {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         Read::Ready(self.0.get(key).cloned())
     }
@@ -38,21 +39,21 @@ impl State for Rows {
 }
 
 /// An entity that gets one command after the other.
-struct Rig<'a> {
+struct HandlerHarness<'a> {
     registry: &'a Registry,
-    family: &'a Family,
+    family: &'a KindDescriptor,
     key: Vec<u8>,
-    live: Box<dyn Live>,
-    rows: Rows,
+    live: Box<dyn EntityActivation>,
+    rows: HandlerTestRows,
     now: Time,
 }
 
-impl<'a> Rig<'a> {
-    fn new(registry: &'a Registry, family: &'a Family) -> Option<Self> {
+impl<'a> HandlerHarness<'a> {
+    fn new(registry: &'a Registry, family: &'a KindDescriptor) -> Option<Self> {
         let texts = [Id(1).to_string(), "ann".to_owned(), "1".to_owned(), "meta".to_owned()];
         let key = texts.iter().find_map(|it| (family.key_of)(it))?;
         let live = (family.load)(None).ok()?;
-        let (rows, now) = (Rows::default(), Time(1_000_000_000));
+        let (rows, now) = (HandlerTestRows::default(), Time(1_000_000_000));
         Some(Self { registry, family, key, live, rows, now })
     }
 
@@ -68,7 +69,7 @@ impl<'a> Rig<'a> {
         self.now = Time(self.now.0 + 1_000_000);
         let mut effects = Effects { chance: self.now.0, ..Effects::default() };
         let settings = Settings::default();
-        let scope = Scope {
+        let scope = TransactionScope {
             key: &self.key,
             durability: self.family.durability(&self.key),
             caller,
@@ -85,17 +86,17 @@ impl<'a> Rig<'a> {
             self.live.ask(&scope, tag, body)
         };
         match ran {
-            Ran::Panicked(words) => panic!("{}, {tag}: {words}", self.family.name),
-            Ran::Done { outcome: Outcome::Reply(_), changed } => {
+            HandlerResult::Panicked(words) => panic!("{}, {tag}: {words}", self.family.name),
+            HandlerResult::Done { outcome: Outcome::Reply(_), changed } => {
                 if let Some(changed) = changed {
                     self.live = (self.family.load)(Some(&changed.head)).unwrap();
                 }
                 self.keep(effects);
             }
-            Ran::Done { outcome: Outcome::Refusal(_), .. }
-            | Ran::Miss(_)
-            | Ran::Limit(_)
-            | Ran::Malformed => {}
+            HandlerResult::Done { outcome: Outcome::Refusal(_), .. }
+            | HandlerResult::Miss(_)
+            | HandlerResult::Limit(_)
+            | HandlerResult::Malformed => {}
         }
     }
 
@@ -111,10 +112,10 @@ impl<'a> Rig<'a> {
 
 /// Bytes as commands: the kind, and for each command its place in the contract, who sends it, the
 /// length of its body, and its body.
-fn run_all(registry: &Registry, families: &[&Family], bytes: &[u8]) {
+fn run_all(registry: &Registry, families: &[&KindDescriptor], bytes: &[u8]) {
     let Some((kind, mut rest)) = bytes.split_first() else { return };
     let family = families[usize::from(*kind) % families.len()];
-    let Some(mut rig) = Rig::new(registry, family) else { return };
+    let Some(mut rig) = HandlerHarness::new(registry, family) else { return };
     while let Some((&[entry, caller, length], after)) = rest.split_first_chunk::<3>() {
         let (body, behind) = after.split_at(usize::from(length).min(after.len()));
         let callers = [
@@ -131,7 +132,7 @@ fn run_all(registry: &Registry, families: &[&Family], bytes: &[u8]) {
 }
 
 /// Every command and query of which there are golden bytes, alone.
-fn golden(families: &[&Family]) -> Vec<Vec<u8>> {
+fn golden(families: &[&KindDescriptor]) -> Vec<Vec<u8>> {
     let services = actors::services();
     let files = services.iter().map(|it| folder_of(it).unwrap().join("golden/wire.hex"));
     // A service without entities has none.

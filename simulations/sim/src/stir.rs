@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use probe::{Knob, Point, Setting};
+use probe::{Knob, Point, ProbeConfig};
 
 use crate::chance::{Odds, Rng};
 use crate::scenario::Scenario;
@@ -14,7 +14,7 @@ const ACTIVE: Odds = Odds(250_000);
 const MOVED: Odds = Odds(150_000);
 
 /// The points and knobs of a seed, where the scenario does not fix them.
-pub fn setting(seed: u64, scenario: &Scenario) -> Setting {
+pub fn setting(seed: u64, scenario: &Scenario) -> ProbeConfig {
     let (mut points, mut knobs) = (points(seed), knobs(seed));
     if let Some(named) = &scenario.points {
         points.retain(|it, _| named.contains(it.name()));
@@ -25,7 +25,7 @@ pub fn setting(seed: u64, scenario: &Scenario) -> Setting {
     let fixed = &scenario.fixed;
     points.extend(Point::ALL.iter().filter_map(|it| Some((*it, *fixed.points.get(it.name())?))));
     knobs.extend(Knob::ALL.iter().filter_map(|it| Some((*it, *fixed.knobs.get(it.name())?))));
-    Setting { seed, mutant: None, points, knobs }
+    ProbeConfig { seed, mutant: None, points, knobs }
 }
 
 fn points(seed: u64) -> BTreeMap<Point, u32> {

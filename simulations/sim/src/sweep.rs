@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use crate::executors::Report;
+use crate::executors::ExecutorSeedReport;
 
 /// What came of many seeds.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Summary {
+pub struct SweepSummary {
     /// Seeds run.
     pub seeds: u64,
     /// Commands and queries of clients.
@@ -21,9 +21,9 @@ pub struct Summary {
     pub violations: u64,
 }
 
-impl Summary {
+impl SweepSummary {
     /// Counts a seed.
-    pub fn add(&mut self, report: &Report) {
+    pub fn add(&mut self, report: &ExecutorSeedReport) {
         self.seeds += 1;
         self.calls += report.counts.calls;
         self.unknown += report.counts.unknown;
@@ -33,7 +33,7 @@ impl Summary {
     }
 }
 
-impl fmt::Display for Summary {
+impl fmt::Display for SweepSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seeds, calls, unknown, faults, lives, violations } = self;
         write!(f, "seeds {seeds} commands {calls} unknown {unknown} faults {faults} ")?;

@@ -5,7 +5,7 @@ use std::fmt;
 
 use probe::{Point, Rare};
 
-use crate::case::{Ran, Realm};
+use crate::case::{CaseResult, WorldKind};
 
 /// States that only a scenario with splits or reads from replicas reaches. Their mutants show that it does.
 const OF_SCENARIOS: [Rare; 3] =
@@ -14,7 +14,7 @@ const OF_SCENARIOS: [Rare; 3] =
 /// How much of what happened in all seeds together, how often each rare state was reached, and how often
 /// each point fired.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Tally {
+pub struct SeedTotals {
     /// By world and name.
     sums: BTreeMap<String, u64>,
     rare: BTreeMap<Rare, u64>,
@@ -26,9 +26,9 @@ const SUM: &str = "summed";
 const RARE: &str = "reached";
 const FIRED: &str = "fired";
 
-impl Tally {
+impl SeedTotals {
     /// Counts a seed.
-    pub fn add(&mut self, realm: Realm, ran: &Ran) {
+    pub fn add(&mut self, realm: WorldKind, ran: &CaseResult) {
         let mut sum = |name: &str, count: u64| {
             *self.sums.entry(format!("{}/{name}", realm.name())).or_default() += count;
         };
@@ -75,7 +75,7 @@ impl Tally {
     }
 }
 
-impl fmt::Display for Tally {
+impl fmt::Display for SeedTotals {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (name, count) in &self.sums {
             writeln!(f, "{SUM} {name:<32} {count:>12}")?;
@@ -94,25 +94,25 @@ impl fmt::Display for Tally {
 
 #[cfg(test)]
 mod tests {
-    use probe::Seen;
+    use probe::ProbeReport;
 
     use super::*;
     use crate::timeline::Timeline;
 
     #[test]
     fn what_processes_print_adds_up() {
-        let mut tally = Tally::default();
+        let mut tally = SeedTotals::default();
         let rare = BTreeMap::from([(Rare::TornTailCut, 2)]);
         let fired = BTreeMap::from([(Point::RowNotHere, 3)]);
-        let ran = Ran {
+        let ran = CaseResult {
             line: String::new(),
             events: BTreeMap::from([("kill", 5)]),
             sums: vec![("seconds", 60)],
-            seen: Seen { rare, fired, overfull: None },
+            seen: ProbeReport { rare, fired, overfull: None },
             timeline: Timeline::default(),
             finding: None,
         };
-        tally.add(Realm::Nodes, &ran);
+        tally.add(WorldKind::Nodes, &ran);
         let mut sum = tally.clone();
         let lines = tally.to_string();
         assert!(lines.lines().all(|line| sum.read(line)), "{lines}");

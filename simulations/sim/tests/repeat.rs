@@ -2,12 +2,11 @@
 //! run it first.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
-use std::env;
 use std::path::Path;
 use std::process::Command;
-use std::thread;
+use std::{env, thread};
 
-use simulations::nodes::plan::Plan;
+use simulations::nodes::plan::NodeSeedPlan;
 use testkit::by_day_or_night;
 
 /// A process with another environment: its memory lies elsewhere, and it stands elsewhere.
@@ -66,7 +65,7 @@ fn compare_all(world: &str, seeds: impl Iterator<Item = u64>) {
 #[test]
 fn a_seed_is_all_that_counts_for_nodes() {
     let first = by_day_or_night(2, 1_000);
-    let with_sockets = (first..).filter(|it| Plan::new(*it).sockets.is_some());
+    let with_sockets = (first..).filter(|it| NodeSeedPlan::new(*it).sockets.is_some());
     compare_all("nodes", (0..first).chain(with_sockets.take(by_day_or_night(1, 3))));
 }
 

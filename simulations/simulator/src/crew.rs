@@ -6,7 +6,7 @@ use workload::{Call, Workload};
 use crate::scenario::Scenario;
 
 /// A workload and what drives it.
-pub struct Crew {
+pub struct WorkloadDriver {
     /// Its name.
     pub name: &'static str,
     /// How many clients it has.
@@ -19,7 +19,7 @@ pub struct Crew {
     left: u64,
 }
 
-impl Crew {
+impl WorkloadDriver {
     /// A workload under a name.
     pub fn new(name: &'static str, seed: u64, workload: Box<dyn Workload>) -> Self {
         let chance = Rng::of(seed, name);

@@ -7,12 +7,13 @@ use crate::finding::Oracle;
 use crate::scenario::Scenario;
 
 /// Runs a scenario. Returns the oracle that found a violation, if any, and the number of faults of each class.
-pub type Trial<'a> = &'a dyn Fn(&Scenario) -> (Option<Oracle>, BTreeMap<&'static str, u64>);
+pub type ScenarioRunner<'a> =
+    &'a dyn Fn(&Scenario) -> (Option<Oracle>, BTreeMap<&'static str, u64>);
 
 /// A failure that gets smaller.
-pub struct Shrinking<'a> {
+pub struct Shrinker<'a> {
     scenario: Scenario,
-    trial: Trial<'a>,
+    trial: ScenarioRunner<'a>,
     oracle: Oracle,
     events: BTreeMap<&'static str, u64>,
     deadline: Instant,
@@ -22,17 +23,17 @@ pub struct Shrinking<'a> {
 }
 
 /// A part of a scenario that is a set of names.
-type Names = fn(&mut Scenario) -> &mut Option<BTreeSet<String>>;
+type ScenarioNameSet = fn(&mut Scenario) -> &mut Option<BTreeSet<String>>;
 
-const SETS: [Names; 4] =
+const SETS: [ScenarioNameSet; 4] =
     [|it| &mut it.points, |it| &mut it.knobs, |it| &mut it.faults, |it| &mut it.workloads];
 
-impl<'a> Shrinking<'a> {
+impl<'a> Shrinker<'a> {
     /// Begins with a scenario that spells out what its seed chooses; none if it does not fail.
     #[expect(clippy::disallowed_methods, reason = "a person's time is limited; no seed sees it")]
     pub fn of(
         scenario: Scenario,
-        trial: Trial<'a>,
+        trial: ScenarioRunner<'a>,
         limit: Duration,
         runs_max: u64,
     ) -> Option<Self> {
@@ -87,7 +88,7 @@ impl<'a> Shrinking<'a> {
         is_same
     }
 
-    fn drop_names(&mut self, names: Names) {
+    fn drop_names(&mut self, names: ScenarioNameSet) {
         let all: Vec<_> =
             names(&mut self.scenario).clone().unwrap_or_default().into_iter().collect();
         self.drop_parts(&all, &|scenario, gone| {

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::executor::{Executor, Input, Knobs, Output, Setup, Status};
+use cluster::executor::{
+    Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup, ExecutorStatus,
+};
 use cluster::memory::MemoryShard;
 use cluster::record::Record;
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
@@ -56,7 +58,7 @@ impl SingleShard {
         let id = RequestId::Inside { sender: SENDER, number, birth, acknowledged };
         let verb = if is_command { Verb::Command(id) } else { Verb::Query };
         let request = Request { to, caller, verb, tag, body, trace: Trace::default() };
-        self.executor.input(Input::Request { ticket: number, request });
+        self.executor.input(ExecutorInput::Request { ticket: number, request });
         self.settle();
         self.answers.remove(&number).expect("a shard that has settled has answered")
     }
@@ -74,7 +76,7 @@ impl SingleShard {
     }
 
     /// The status of the executor.
-    pub fn status(&self) -> Status {
+    pub fn status(&self) -> ExecutorStatus {
         self.executor.status()
     }
 
@@ -115,10 +117,13 @@ impl SingleShard {
     fn step(&mut self) {
         self.executor.step(&mut self.memory.seat(self.seat), self.now);
         while let Some(output) = self.executor.output() {
-            if let Output::Answer { ticket, answer } = output {
+            if let ExecutorOutput::Answer { ticket, answer } = output {
                 assert!(self.answers.insert(ticket, answer).is_none(), "answered twice");
             } else {
-                assert!(!matches!(output, Output::Ended), "no other executor has the shard");
+                assert!(
+                    !matches!(output, ExecutorOutput::Ended),
+                    "no other executor has the shard"
+                );
             }
         }
     }
@@ -126,8 +131,8 @@ impl SingleShard {
 
 fn executor(registry: &Arc<Registry>) -> Executor {
     // A record that waits for company would wait for a time that no script lets pass.
-    let knobs = Knobs::default();
-    Executor::new(Setup {
+    let knobs = ExecutorLimits::default();
+    Executor::new(ExecutorSetup {
         shard: ShardId(0),
         incarnation: 1,
         registry: registry.clone(),

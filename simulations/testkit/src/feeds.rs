@@ -12,7 +12,7 @@ use crate::{skip, variable};
 
 /// What was imported.
 #[derive(Debug)]
-pub struct Imported {
+pub struct ImportedData {
     /// The edges.
     pub follows: PathBuf,
     /// The texts.
@@ -27,16 +27,16 @@ pub struct Imported {
 
 /// What should be there.
 #[derive(Debug)]
-pub struct Expected {
+pub struct ExpectedFeeds {
     /// Whom each handle follows.
     pub follows: BTreeMap<String, BTreeSet<String>>,
     /// Each author's posts, oldest first.
     posts: BTreeMap<String, Vec<String>>,
 }
 
-impl Expected {
+impl ExpectedFeeds {
     /// Reads the files.
-    pub fn of(imported: &Imported) -> Self {
+    pub fn of(imported: &ImportedData) -> Self {
         let edges = std::fs::read_to_string(&imported.follows).expect("the edges are there");
         let edge = |line: &str| {
             let (one, other) = line.split_once(' ').expect("two numbers");

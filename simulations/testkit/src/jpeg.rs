@@ -2,7 +2,7 @@
 
 /// How the components of a file are stored.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Scans {
+pub enum JpegScanLayout {
     /// Together, as usual.
     One,
     /// One after the other.
@@ -19,7 +19,7 @@ pub fn jpeg_segment(code: u8, data: &[u8]) -> Vec<u8> {
 pub fn flat_jpeg(
     size: (u16, u16),
     components: &[(u8, u8)],
-    scans: Scans,
+    scans: JpegScanLayout,
     segments: &[u8],
 ) -> Vec<u8> {
     let numbered: Vec<(u8, (u8, u8))> = (1..).zip(components.iter().copied()).collect();
@@ -40,7 +40,7 @@ pub fn flat_jpeg(
     .concat();
     let unit = 8 * usize::from(components.iter().map(|it| it.0).max().unwrap_or(1));
     let all = usize::from(size.0) / unit * (usize::from(size.1) / unit);
-    for scan in numbered.chunks(if scans == Scans::One { numbered.len() } else { 1 }) {
+    for scan in numbered.chunks(if scans == JpegScanLayout::One { numbered.len() } else { 1 }) {
         let mut header = vec![count(scan)];
         header.extend(scan.iter().flat_map(|(id, _)| [*id, 0]).chain([0, 63, 0]));
         file.extend(jpeg_segment(0xda, &header));

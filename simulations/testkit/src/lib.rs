@@ -26,7 +26,7 @@ mod skips;
 
 pub use browser::browse;
 pub use curl::{curl, curl_signed};
-pub use jpeg::{Scans, flat_jpeg, jpeg_segment};
+pub use jpeg::{JpegScanLayout, flat_jpeg, jpeg_segment};
 pub use polling::{
     Condition, POLL_INTERVAL, PYTHON_ENV, TIMEOUT, after_at_most, matching, until, until_within,
     wait_until,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use entity::{Command, Data, Kind, Query};
 
 use crate::chance::Rng;
-use crate::oracles::history::{History, Observed, Place};
+use crate::oracles::history::{History, Observed, OperationIndex};
 use crate::oracles::linear;
 use crate::oracles::specification::Specification;
 use crate::{Call, Done, PendingOperations, View, Workload, Wrong};
@@ -142,7 +142,7 @@ impl<M: Model> Specification for Transition<M> {
 
 struct RandomCalls<M: Model> {
     history: History<Transition<M>>,
-    pending: PendingOperations<(Place, Step<M>)>,
+    pending: PendingOperations<(OperationIndex, Step<M>)>,
     /// Guides the choice of commands, and is no part of the check.
     likely: M,
     left: usize,

@@ -11,7 +11,7 @@ use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::exports::api::{ExportItem, ITEMS_MAX};
 use crate::exports::buckets;
-use crate::exports::section::{Part, Section};
+use crate::exports::section::{Section, SectionPage};
 
 /// Asks for one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice.
 #[data]
@@ -148,7 +148,7 @@ impl Export {
                 items.extend(found);
                 return Ok(ExportPage { items, next: next.map(ExportCursor::in_buckets) });
             }
-            let Part { items: found, next } =
+            let SectionPage { items: found, next } =
                 cursor.section.read(owner, cursor.after, limit, cx)?;
             items.extend(found);
             cursor.after = next;

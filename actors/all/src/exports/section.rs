@@ -83,7 +83,7 @@ pub enum Section {
 }
 
 /// Some items of a section.
-pub(super) struct Part {
+pub(super) struct SectionPage {
     pub(super) items: Vec<ExportItem>,
     /// Where the section goes on, when there is more.
     pub(super) next: Option<Id>,
@@ -158,7 +158,7 @@ impl Section {
         after: Option<Id>,
         limit: PageLimit,
         cx: &mut Operating<'_>,
-    ) -> Result<Part, Stop> {
+    ) -> Result<SectionPage, Stop> {
         let (before, user) = (after.map(PostId), after.map(UserId));
         let (author, blocker) = (AuthorId(owner), BlockerId(owner));
         let reacted = |reaction| ListOwn { reaction, before: after, limit };
@@ -166,7 +166,10 @@ impl Section {
             Self::Profile => {
                 // An account that was deleted a moment ago has none.
                 let profile = cx.ask(&owner, &InspectAccount {})?.ok().map(|it| it.profile);
-                Part { items: profile.into_iter().map(ExportItem::Profile).collect(), next: None }
+                SectionPage {
+                    items: profile.into_iter().map(ExportItem::Profile).collect(),
+                    next: None,
+                }
             }
             Self::Posts | Self::Comments => {
                 texts(author, &ExportPosts { before, limit, is_in_feeds: self == Self::Posts }, cx)?
@@ -177,13 +180,13 @@ impl Section {
             Self::Following => {
                 let page = cx.ask(&FollowerId(owner), &Following { after: user, limit })??;
                 let items = page.users.into_iter().map(ExportItem::Following).collect();
-                Part { items, next: page.next.map(|it| it.0) }
+                SectionPage { items, next: page.next.map(|it| it.0) }
             }
             Self::Followers => {
                 let page = cx.ask(&author, &FindFollowers { after: user, limit })??;
                 let follower = |user| ExportItem::Follower(OwnFollower { user });
                 let items = page.followers.into_iter().map(follower).collect();
-                Part { items, next: page.next.map(|it| it.0) }
+                SectionPage { items, next: page.next.map(|it| it.0) }
             }
             Self::Blocks => {
                 barred(cx.ask(&blocker, &ListBlocked { cursor: user, limit })??, ExportItem::Block)
@@ -198,13 +201,13 @@ impl Section {
                 let cursor = after.map(FileId);
                 let page = cx.ask(&LibraryId(owner), &ListFiles { cursor, limit })??;
                 let items = page.files.into_iter().map(ExportItem::File).collect();
-                Part { items, next: page.next.map(|it| it.0) }
+                SectionPage { items, next: page.next.map(|it| it.0) }
             }
             Self::Conversations => conversations(owner, after, limit, cx)?,
             Self::Messages => messages(owner, &PageWritten { cursor: after, limit }, cx)?,
             Self::Notifications => {
                 let settings = cx.ask(&DispatcherId(owner), &ReadPreferences {})??;
-                Part { items: vec![ExportItem::NotificationSettings(settings)], next: None }
+                SectionPage { items: vec![ExportItem::NotificationSettings(settings)], next: None }
             }
             Self::Searches => searches(owner, cx)?,
             Self::Drive => entries(owner, PageEntries { after: after.map(EntryId), limit }, cx)?,
@@ -224,52 +227,62 @@ fn identities(
     after: Option<Id>,
     limit: PageLimit,
     cx: &mut Operating<'_>,
-) -> Result<Part, Stop> {
+) -> Result<SectionPage, Stop> {
     let list = cx.ask(&IdentityOwnerId(owner), &ListIdentities {})?;
     let all = (0..).map(Id).zip(list.into_iter().flat_map(|it| it.identities));
     let (rows, next) = page(all.filter(|it| Some(it.0) > after).collect(), limit.items());
-    Ok(Part { items: rows.into_iter().map(|it| ExportItem::Identity(it.1)).collect(), next })
+    Ok(SectionPage { items: rows.into_iter().map(|it| ExportItem::Identity(it.1)).collect(), next })
 }
 
-fn reports(list: &PageOwnReports, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+fn reports(list: &PageOwnReports, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
     let page = cx.if_supported(|cx| Ok(cx.ask(&DeskId::ONLY, list)??))?;
     let (reports, next) = page.map_or_default(|it| (it.reports, it.next));
-    Ok(Part { items: reports.into_iter().map(ExportItem::Report).collect(), next })
+    Ok(SectionPage { items: reports.into_iter().map(ExportItem::Report).collect(), next })
 }
 
-fn searches(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+fn searches(owner: UserId, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
     let recent = cx.ask(&SearcherId(owner), &ListSearches {})?;
     let recent = recent.into_iter().filter(|it| !it.items.is_empty());
     let items = recent.map(|it| ExportItem::Searches(OwnSearches { searches: it.items }));
-    Ok(Part { items: items.collect(), next: None })
+    Ok(SectionPage { items: items.collect(), next: None })
 }
 
-fn views(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+fn views(owner: UserId, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
     let history = cx.ask(&ViewerId(owner), &ReadViewer {})??.history;
     let history = [history].into_iter().filter(|it| *it != ViewHistory::default());
-    Ok(Part { items: history.map(ExportItem::Views).collect(), next: None })
+    Ok(SectionPage { items: history.map(ExportItem::Views).collect(), next: None })
 }
 
-fn entries(owner: UserId, list: PageEntries, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+fn entries(owner: UserId, list: PageEntries, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
     let EntryPage { entries, next } = cx.ask(&DriveId(owner), &list)??;
     let items = entries.into_iter().map(ExportItem::DriveEntry).collect();
-    Ok(Part { items, next: next.map(|it| it.0) })
+    Ok(SectionPage { items, next: next.map(|it| it.0) })
 }
 
-fn texts(author: AuthorId, list: &ExportPosts, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+fn texts(
+    author: AuthorId,
+    list: &ExportPosts,
+    cx: &mut Operating<'_>,
+) -> Result<SectionPage, Stop> {
     let page = cx.ask(&author, list)??;
     let item = if list.is_in_feeds { ExportItem::Post } else { ExportItem::Comment };
-    Ok(Part { items: page.posts.into_iter().map(item).collect(), next: page.next.map(|it| it.0) })
+    Ok(SectionPage {
+        items: page.posts.into_iter().map(item).collect(),
+        next: page.next.map(|it| it.0),
+    })
 }
 
-fn barred(page: BarredPage, item: fn(BarredUser) -> ExportItem) -> Part {
-    Part { items: page.users.into_iter().map(item).collect(), next: page.next.map(|it| it.0) }
+fn barred(page: BarredPage, item: fn(BarredUser) -> ExportItem) -> SectionPage {
+    SectionPage {
+        items: page.users.into_iter().map(item).collect(),
+        next: page.next.map(|it| it.0),
+    }
 }
 
-fn reactions(owner: UserId, list: &ListOwn, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+fn reactions(owner: UserId, list: &ListOwn, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
     let page = cx.ask(&ReactorId(owner), list)??;
     let given = |of| ExportItem::Reaction(GivenReaction { reaction: list.reaction, of });
-    Ok(Part { items: page.posts.into_iter().map(given).collect(), next: page.next })
+    Ok(SectionPage { items: page.posts.into_iter().map(given).collect(), next: page.next })
 }
 
 fn lists(
@@ -277,7 +290,7 @@ fn lists(
     after: Option<ListId>,
     limit: PageLimit,
     cx: &mut Operating<'_>,
-) -> Result<Part, Stop> {
+) -> Result<SectionPage, Stop> {
     let owner = ListOwnerId(owner);
     let mut lists = cx.ask(&owner, &MyLists {})??.items;
     lists.retain(|it| Some(it.list) > after);
@@ -292,20 +305,20 @@ fn lists(
         let found = members.ok().map(|it| OwnList { list, name, created_at, members: it.users });
         items.extend(found.map(ExportItem::List));
     }
-    Ok(Part { items, next })
+    Ok(SectionPage { items, next })
 }
 
-fn polls(owner: UserId, list: &PagePolls, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+fn polls(owner: UserId, list: &PagePolls, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
     let page = cx.ask(&PollsterId(owner), list)??;
     let results = cx.ask_many(page.polls.iter().map(|poll| (*poll, Results {})))?;
     let mut items = Vec::new();
     for (poll, results) in page.polls.into_iter().zip(results) {
         items.extend(results.ok().map(|results| ExportItem::Poll(OpenedPoll { poll, results })));
     }
-    Ok(Part { items, next: page.next.map(|it| it.0) })
+    Ok(SectionPage { items, next: page.next.map(|it| it.0) })
 }
 
-fn votes(owner: UserId, page: PagePolls, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+fn votes(owner: UserId, page: PagePolls, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
     let PollsPage { polls, next } = cx.ask(&PollsterId(owner), &PageVotedPolls { page })??;
     let results = cx.ask_many(polls.iter().map(|poll| (*poll, Results {})))?;
     let own = polls.into_iter().zip(results).filter_map(|(poll, it)| {
@@ -314,7 +327,7 @@ fn votes(owner: UserId, page: PagePolls, cx: &mut Operating<'_>) -> Result<Part,
         let text = offered.into_iter().nth(usize::from(choice))?.text;
         Some(ExportItem::Vote(OwnVote { poll, question, choice, text }))
     });
-    Ok(Part { items: own.collect(), next: next.map(|it| it.0) })
+    Ok(SectionPage { items: own.collect(), next: next.map(|it| it.0) })
 }
 
 fn conversations(
@@ -322,7 +335,7 @@ fn conversations(
     after: Option<Id>,
     limit: PageLimit,
     cx: &mut Operating<'_>,
-) -> Result<Part, Stop> {
+) -> Result<SectionPage, Stop> {
     let ids = listed_conversations(owner, after.map(ConversationId), cx)?;
     let asked = ids.into_iter().map(|it| (it, Summarize {}));
     let (asked, next) = page(asked.collect(), limit.items());
@@ -337,10 +350,17 @@ fn conversations(
             created_at: it.created_at,
             custom: it.custom,
         });
-    Ok(Part { items: own.map(ExportItem::Conversation).collect(), next: next.map(|it| it.0) })
+    Ok(SectionPage {
+        items: own.map(ExportItem::Conversation).collect(),
+        next: next.map(|it| it.0),
+    })
 }
 
-fn messages(owner: UserId, list: &PageWritten, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+fn messages(
+    owner: UserId,
+    list: &PageWritten,
+    cx: &mut Operating<'_>,
+) -> Result<SectionPage, Stop> {
     let page = cx.ask(&ChatInboxId(owner), list)??;
     let written = page.messages.iter().map(|it| (it.conversation, it.seq));
     let mut found = find_messages(written.clone().collect(), cx)?;
@@ -358,13 +378,13 @@ fn messages(owner: UserId, list: &PageWritten, cx: &mut Operating<'_>) -> Result
         created_at: message.created_at,
         message,
     });
-    Ok(Part { items: own.map(ExportItem::Message).collect(), next: page.next })
+    Ok(SectionPage { items: own.map(ExportItem::Message).collect(), next: page.next })
 }
 
-fn links(owner: UserId, list: &ListLinks, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+fn links(owner: UserId, list: &ListLinks, cx: &mut Operating<'_>) -> Result<SectionPage, Stop> {
     let page = cx.ask(&LinkOwnerId(owner), list)??;
     let links = cx.ask_many(page.codes.into_iter().map(|code| (code, ReadLink {})))?;
     // One that was deleted a moment ago is not there any more.
     let items = links.into_iter().flatten().map(ExportItem::Link).collect();
-    Ok(Part { items, next: page.next })
+    Ok(SectionPage { items, next: page.next })
 }

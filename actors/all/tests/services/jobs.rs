@@ -9,7 +9,7 @@ use actors::jobs::api::{
     OpenQueue, PartitionId, QueueId, QueueOwnerId, QueueSettings, ReadPartition, StartSweep, Sweep,
     Take,
 };
-use entity::transaction::{Halt, Limit};
+use entity::transaction::{Limit, UnwindReason};
 use entity::{Caller, Id, Release};
 
 use crate::world::World;
@@ -77,7 +77,7 @@ fn counts(world: &World) -> Counts {
 #[test]
 fn a_job_that_breaks_a_limit_refuses_its_command() {
     let job = |bytes| NewJob::of_text(JobId(Id(1)), "a".repeat(bytes));
-    let refused = Err(Halt::Limit(Limit::BodyBytes));
+    let refused = Err(UnwindReason::Limit(Limit::BodyBytes));
     let cases = [
         (job(50_000), Ok(1)),
         (job(50_001), refused.clone()),

@@ -8,12 +8,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use entity::digest::sha256;
 use entity::operation::{Done, NO_ACCOUNT, NOT_FINALIZED, Request, Step};
-use entity::registry::{Outcome, Ran, Registry};
+use entity::registry::{HandlerResult, Outcome, Registry};
 use entity::route::{INVALID_INPUT, Input, NOT_FOUND};
 use entity::service::registry;
 use entity::setting::Setting;
 use entity::transaction::{
-    Effects, Halt, Message, Order, Part, Range, Read, Scope, State, Transaction,
+    Effects, Message, Order, Part, Range, Read, RowSource, Transaction, TransactionScope,
+    UnwindReason,
 };
 use entity::{
     Address, Caller, Command, Context, Data, Durability, Entity, Id, Key, Kind, Operating, Problem,
@@ -44,7 +45,7 @@ impl Stored {
     }
 }
 
-impl State for Stored {
+impl RowSource for Stored {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         Read::Ready(self.rows.get(key).cloned())
     }
@@ -188,7 +189,7 @@ impl World {
     pub(crate) fn try_handler<E: Entity>(
         &self,
         handler: impl FnOnce(&mut Context<'_, E>),
-    ) -> Result<Effects, Halt> {
+    ) -> Result<Effects, UnwindReason> {
         let (of, nothing) = (Address { kind: E::Kind::TAG, key: Vec::new() }, Stored::default());
         let (scope, mut effects) =
             (self.scope(&of, &Caller::Operator, &nothing), Effects::default());
@@ -383,8 +384,11 @@ impl World {
         let live = self.family(of).load;
         let live = live(stored.head.as_deref()).expect("its own bytes");
         match live.ask(&self.scope(of, caller, stored), tag, body) {
-            Ran::Done { outcome, .. } => outcome,
-            Ran::Miss(_) | Ran::Limit(_) | Ran::Panicked(_) | Ran::Malformed => {
+            HandlerResult::Done { outcome, .. } => outcome,
+            HandlerResult::Miss(_)
+            | HandlerResult::Limit(_)
+            | HandlerResult::Panicked(_)
+            | HandlerResult::Malformed => {
                 panic!("query {tag} of {} failed", self.family(of).name)
             }
         }
@@ -398,8 +402,10 @@ impl World {
         let live = live(stored.head.as_deref()).expect("its own bytes");
         let mut effects = Effects { chance: self.entropy, ..Effects::default() };
         match live.run(&self.scope(to, caller, stored), &mut effects, tag, body) {
-            Ran::Done { outcome: Outcome::Refusal(refusal), .. } => Outcome::Refusal(refusal),
-            Ran::Done { outcome, changed } => {
+            HandlerResult::Done { outcome: Outcome::Refusal(refusal), .. } => {
+                Outcome::Refusal(refusal)
+            }
+            HandlerResult::Done { outcome, changed } => {
                 let stored = self.entities.entry(to.clone()).or_default();
                 if let Some(changed) = changed {
                     stored.head = Some(changed.head);
@@ -407,9 +413,15 @@ impl World {
                 self.apply(to, effects);
                 outcome
             }
-            Ran::Panicked(text) => panic!("command {tag} of {}: {text}", self.family(to).name),
-            Ran::Limit(limit) => panic!("command {tag} of {}: {limit:?}", self.family(to).name),
-            Ran::Miss(_) | Ran::Malformed => panic!("all rows are there, all bodies are typed"),
+            HandlerResult::Panicked(text) => {
+                panic!("command {tag} of {}: {text}", self.family(to).name)
+            }
+            HandlerResult::Limit(limit) => {
+                panic!("command {tag} of {}: {limit:?}", self.family(to).name)
+            }
+            HandlerResult::Miss(_) | HandlerResult::Malformed => {
+                panic!("all rows are there, all bodies are typed")
+            }
         }
     }
 
@@ -455,12 +467,17 @@ impl World {
         due.min_by_key(|(_, (at, _))| *at).map(|(index, _)| index)
     }
 
-    fn family(&self, of: &Address) -> &entity::registry::Family {
+    fn family(&self, of: &Address) -> &entity::registry::KindDescriptor {
         self.registry.kind(of.kind).expect("registered")
     }
 
-    fn scope<'a>(&'a self, of: &'a Address, caller: &'a Caller, state: &'a Stored) -> Scope<'a> {
-        Scope {
+    fn scope<'a>(
+        &'a self,
+        of: &'a Address,
+        caller: &'a Caller,
+        state: &'a Stored,
+    ) -> TransactionScope<'a> {
+        TransactionScope {
             key: &of.key,
             durability: Durability::Durable,
             caller,

@@ -32,7 +32,9 @@ pub use crate::accounts::refusals::{
     PasswordError, PasswordWrongError, ProfileError, PutProfileError, RegisterError, ResetError,
     SecondFactorError, StartSessionError, TakenError, VerifySessionError,
 };
-pub use crate::accounts::register::{Applicant, FirstSteps, Register, RegistrationMode};
+pub use crate::accounts::register::{
+    FirstSteps, Register, RegistrationMode, ValidatedRegistration,
+};
 pub use crate::accounts::rejection::RejectAccount;
 pub use crate::accounts::reserved_list::{
     AddReservedHandle, IsReservedHandle, ListReservedHandles, RemoveReservedHandle,

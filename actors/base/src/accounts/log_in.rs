@@ -8,7 +8,7 @@ use crate::accounts::api::{
     FactorCodeError, FindOwner, HandleName, LABEL_CHARS_MAX, LogInError, Password, PasswordHash,
     Proof, ReplacePasswordHash, Secret, StartSession, StartSessionError, Token, UserId,
 };
-use crate::accounts::password::Verified;
+use crate::accounts::password::PasswordMatch;
 use crate::outcome::{PARTLY_DONE, partly_done};
 
 /// Starts a session for a client that knows the password.
@@ -52,7 +52,8 @@ impl Operation for LogIn {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
         let secret = Secret(cx.secret()?);
-        let Proved { user, hash, replace } = self.prove(cx)?.ok_or(LogInError::CredentialsWrong)?;
+        let AuthenticatedAccount { user, hash, replace } =
+            self.prove(cx)?.ok_or(LogInError::CredentialsWrong)?;
         let proof = self.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
         let label = self.label.clone().unwrap_or_default();
         let start = StartSession { digest: secret.digest(), label: label.clone() };
@@ -77,7 +78,7 @@ impl Operation for LogIn {
 impl LogIn {
     /// Finds the account with this handle and password. An account that still has the hash of what was typed once gets that
     /// of the normalized password.
-    fn prove(&self, cx: &mut Operating<'_>) -> Result<Option<Proved>, Stop> {
+    fn prove(&self, cx: &mut Operating<'_>) -> Result<Option<AuthenticatedAccount>, Stop> {
         let owner = cx.ask(&self.handle, &FindOwner {})?.ok();
         let hash = match &owner {
             Some(owner) => cx.ask(&owner.user, &Credentials {})?.ok(),
@@ -86,14 +87,14 @@ impl LogIn {
         let verified = self.password.verify(hash.as_ref(), cx)?;
         let (Some(owner), Some(hash)) = (owner, hash) else { return Ok(None) };
         let replace = match verified {
-            Verified::Wrong => return Ok(None),
-            Verified::Normalized => None,
-            Verified::AsTyped => {
+            PasswordMatch::Wrong => return Ok(None),
+            PasswordMatch::Normalized => None,
+            PasswordMatch::AsTyped => {
                 let to = self.password.hash(cx)?;
                 Some(ReplacePasswordHash { from: hash.clone(), to })
             }
         };
-        Ok(Some(Proved { user: owner.user, hash, replace }))
+        Ok(Some(AuthenticatedAccount { user: owner.user, hash, replace }))
     }
 
     /// Ends a session that started after the password was changed: that has ended only the sessions before it.
@@ -104,7 +105,8 @@ impl LogIn {
         cx: &mut Operating<'_>,
     ) -> Result<(), Stop> {
         let now = cx.ask(&token.user, &Credentials {})?.ok();
-        if now.as_ref() == Some(hash) || self.password.verify(now.as_ref(), cx)? != Verified::Wrong
+        if now.as_ref() == Some(hash)
+            || self.password.verify(now.as_ref(), cx)? != PasswordMatch::Wrong
         {
             return Ok(());
         }
@@ -117,7 +119,7 @@ impl LogIn {
 }
 
 /// An account whose password was given.
-struct Proved {
+struct AuthenticatedAccount {
     user: UserId,
     /// What the password was checked against.
     hash: PasswordHash,

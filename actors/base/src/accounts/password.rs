@@ -19,7 +19,7 @@ pub struct Password(pub String);
 
 /// Result of comparing a password with a hash: no match, or the form of the password that matches.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Verified {
+pub(crate) enum PasswordMatch {
     /// Another password, or there is no hash.
     Wrong,
     /// The normal form of the password.
@@ -67,8 +67,8 @@ impl Password {
     pub fn prove(&self, user: UserId, cx: &mut Operating<'_>) -> Result<PasswordHash, Stop> {
         let hash = cx.ask(&user, &Credentials {})??;
         match self.verify(Some(&hash), cx)? {
-            Verified::Normalized | Verified::AsTyped => Ok(hash),
-            Verified::Wrong => Err(PasswordWrongError::PasswordWrong.into()),
+            PasswordMatch::Normalized | PasswordMatch::AsTyped => Ok(hash),
+            PasswordMatch::Wrong => Err(PasswordWrongError::PasswordWrong.into()),
         }
     }
 
@@ -82,21 +82,21 @@ impl Password {
         &self,
         hash: Option<&PasswordHash>,
         cx: &mut Operating<'_>,
-    ) -> Result<Verified, Stop> {
+    ) -> Result<PasswordMatch, Stop> {
         let hash = hash.filter(|it| **it != PasswordHash::NONE);
         let (hash, normalized) = (hash.map(|it| &it.0[..]), self.normalized());
         if cx.verify_password(&normalized, hash)? {
-            return Ok(Verified::Normalized);
+            return Ok(PasswordMatch::Normalized);
         }
         let decomposed: String = self.0.nfd().collect();
         let mut others = vec![&self.0, &decomposed];
         others.dedup();
         for other in others.into_iter().filter(|it| **it != normalized) {
             if cx.verify_password(other, hash)? {
-                return Ok(Verified::AsTyped);
+                return Ok(PasswordMatch::AsTyped);
             }
         }
-        Ok(Verified::Wrong)
+        Ok(PasswordMatch::Wrong)
     }
 }
 

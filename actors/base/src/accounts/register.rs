@@ -9,7 +9,7 @@ use crate::accounts::api::{
     StartSessionError, Status, UserId,
 };
 use crate::accounts::log_in::{LoggedIn, start_session};
-use crate::accounts::password::Verified;
+use crate::accounts::password::PasswordMatch;
 use crate::outcome::{PARTLY_DONE, partly_done};
 use crate::sagas::api::{ReadSaga, Saga, SagaId, SagaState, Step};
 use crate::waiting::poll;
@@ -32,7 +32,7 @@ pub struct Register {
 
 /// A registration that is checked, and not carried out yet.
 #[derive(Debug)]
-pub struct Applicant {
+pub struct ValidatedRegistration {
     /// The account that it is to open.
     pub user: UserId,
     /// The command that opens it.
@@ -43,7 +43,7 @@ pub struct Applicant {
 }
 
 /// Adds to a saga what has to be done for an account before it opens. It is undone if the account does not open.
-pub type FirstSteps<'a> = &'a dyn Fn(&Applicant, Saga) -> Saga;
+pub type FirstSteps<'a> = &'a dyn Fn(&ValidatedRegistration, Saga) -> Saga;
 
 /// The operation that registers users on a site.
 pub trait RegistrationMode: Operation + From<Register> {
@@ -76,7 +76,7 @@ impl RegistrationMode for Register {
     }
 }
 
-impl Applicant {
+impl ValidatedRegistration {
     /// Waits until a saga has opened the account, or is undone.
     pub fn await_saga(&self, saga: SagaId, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let opened = poll(cx, |cx| {
@@ -110,7 +110,7 @@ impl Register {
         &self,
         first: FirstSteps<'_>,
         cx: &mut Operating<'_>,
-    ) -> Result<Applicant, Stop> {
+    ) -> Result<ValidatedRegistration, Stop> {
         self.password.check()?;
         check_label(self.label.as_deref().unwrap_or_default())?;
         let secret = Secret(cx.secret()?);
@@ -121,18 +121,26 @@ impl Register {
         }
         let password_hash = PasswordHash(cx.hash_password(&self.password.normalized())?);
         let open = Open { handle: self.handle.clone(), password_hash };
-        let applicant = Applicant { user, secret, open, first_steps: Vec::new() };
+        let applicant = ValidatedRegistration { user, secret, open, first_steps: Vec::new() };
         let first_steps = first(&applicant, new_saga()).command(SagaId(user.0)).steps;
-        Ok(Applicant { first_steps, ..applicant })
+        Ok(ValidatedRegistration { first_steps, ..applicant })
     }
 
     /// Opens the account, and waits until it has its handle.
-    pub fn open(&self, applicant: &Applicant, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    pub fn open(
+        &self,
+        applicant: &ValidatedRegistration,
+        cx: &mut Operating<'_>,
+    ) -> Result<(), Stop> {
         self.open_by(applicant, &applicant.open, cx)
     }
 
     /// As [`Register::open`], but the account waits for approval.
-    pub fn open_pending(&self, applicant: &Applicant, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    pub fn open_pending(
+        &self,
+        applicant: &ValidatedRegistration,
+        cx: &mut Operating<'_>,
+    ) -> Result<(), Stop> {
         self.open_by(applicant, &OpenPending { open: applicant.open.clone() }, cx)
     }
 
@@ -141,7 +149,11 @@ impl Register {
     /// # Errors
     ///
     /// [`PARTLY_DONE`], if the account was suspended or deleted as soon as it was open.
-    pub fn log_in(&self, applicant: Applicant, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+    pub fn log_in(
+        &self,
+        applicant: ValidatedRegistration,
+        cx: &mut Operating<'_>,
+    ) -> Result<LoggedIn, Stop> {
         let label = self.label.clone().unwrap_or_default();
         let token =
             start_session(applicant.user, applicant.secret, label, cx).map_err(partly_done)?;
@@ -150,7 +162,7 @@ impl Register {
 
     fn open_by(
         &self,
-        applicant: &Applicant,
+        applicant: &ValidatedRegistration,
         open: &impl Command<Kind = Accounts, Reply = Opened, Error = OpenError>,
         cx: &mut Operating<'_>,
     ) -> Result<(), Stop> {
@@ -178,8 +190,8 @@ impl Register {
     fn prove(&self, user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let hash = cx.ask(&user, &Credentials {})??;
         match self.password.verify(Some(&hash), cx)? {
-            Verified::Normalized | Verified::AsTyped => Ok(()),
-            Verified::Wrong => Err(RegisterError::HandleTaken.into()),
+            PasswordMatch::Normalized | PasswordMatch::AsTyped => Ok(()),
+            PasswordMatch::Wrong => Err(RegisterError::HandleTaken.into()),
         }
     }
 }

@@ -3,7 +3,7 @@
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::ids::api::DecodeError;
-use crate::ids::format::{IdFormat, Parts, read};
+use crate::ids::format::{IdFields, IdFormat, read};
 
 /// Tells when an id was made, and where. Ids of other systems have a time, too, if they are ULIDs or UUIDs of version 7.
 #[data]
@@ -33,7 +33,7 @@ impl Operation for DecodeId {
     }
 
     fn run(&self, _: &mut Operating<'_>) -> Result<IdView, Stop> {
-        let Parts { format, time, generator, sequence } =
+        let IdFields { format, time, generator, sequence } =
             read(&self.id).ok_or(DecodeError::Unknown)?;
         Ok(IdView { format, time, generator: generator.0, sequence })
     }

@@ -26,7 +26,7 @@ pub enum IdFormat {
 
 /// The fields of an id.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Parts {
+pub struct IdFields {
     /// Its format.
     pub format: IdFormat,
     /// When it was made, to the millisecond.
@@ -75,12 +75,12 @@ pub fn write(
 }
 
 /// Reads an id of any format.
-pub fn read(text: &str) -> Option<Parts> {
+pub fn read(text: &str) -> Option<IdFields> {
     let parts = |format, millis: u64, generator: u128, sequence: u128| {
         let low = |bits: u128, end: u64| u16::try_from(bits % u128::from(end)).expect("few bits");
         let generator = GeneratorId(low(generator, GENERATORS_MAX.into()));
         let time = Time(millis.saturating_mul(MILLI)).min(Time::MAX);
-        Parts { format, time, generator, sequence: low(sequence, SEQUENCE_MAX) }
+        IdFields { format, time, generator, sequence: low(sequence, SEQUENCE_MAX) }
     };
     let since_1970 = |bits: u128| u64::try_from(bits >> 80).expect("48 bits are left");
     match text.len() {

@@ -31,7 +31,7 @@ impl Handle<Take> for Partition {
         let wanted = u64::from(take.limit).min(TAKEN_MAX as u64).min(self.room(cx));
         let wanted = usize::try_from(wanted).expect("a hundred");
 
-        let mut taking = Taking { take, wanted, bytes: 0, jobs: Vec::new() };
+        let mut taking = PendingTake { take, wanted, bytes: 0, jobs: Vec::new() };
         for priority in PRIORITIES {
             let lane = self.lanes[priority as usize];
             let limit = lane.count.min((wanted - taking.jobs.len()) as u64);
@@ -48,14 +48,14 @@ impl Handle<Take> for Partition {
 }
 
 /// A [`Take`] that is being handled.
-struct Taking {
+struct PendingTake {
     take: Take,
     wanted: usize,
     bytes: usize,
     jobs: Vec<TakenJob>,
 }
 
-impl Taking {
+impl PendingTake {
     /// Whether there is room for a job whose payload counts for so many bytes.
     fn admits(&mut self, job: &Job, payload_bytes: usize, waiting: Option<&WaitingJob>) -> bool {
         let checkpoint = waiting.and_then(|it| it.past.checkpoint.as_ref());
@@ -75,7 +75,7 @@ impl Partition {
         &mut self,
         sequence: u64,
         queued: Queued,
-        taking: &mut Taking,
+        taking: &mut PendingTake,
         cx: &mut Cx<'_>,
     ) -> bool {
         let Some((job, waiting)) = Self::fetch(queued, taking, cx) else { return false };
@@ -92,7 +92,7 @@ impl Partition {
         true
     }
 
-    fn take_followers(&mut self, first: &Job, taking: &mut Taking, cx: &mut Cx<'_>) {
+    fn take_followers(&mut self, first: &Job, taking: &mut PendingTake, cx: &mut Cx<'_>) {
         let Some(name) = &first.group else { return };
         let mut group = cx.get::<Groups>(name).expect("it has a job");
         let limit = usize::try_from(group.blocked).unwrap_or(usize::MAX);
@@ -111,7 +111,7 @@ impl Partition {
     /// Reads a job that waits, if there is room for it.
     fn fetch(
         queued: Queued,
-        taking: &mut Taking,
+        taking: &mut PendingTake,
         cx: &Cx<'_>,
     ) -> Option<(Job, Option<WaitingJob>)> {
         let id = queued.job;

@@ -3,7 +3,7 @@
 use std::panic::resume_unwind;
 
 use entity::kind::Form;
-use entity::transaction::{Halt, Limit};
+use entity::transaction::{Limit, UnwindReason};
 use entity::{Context, Entity, Id, Key, Time, data};
 
 use crate::jobs::api::{
@@ -124,7 +124,7 @@ impl NewJob {
     fn send<E: Entity>(self, cx: &mut Context<'_, E>, partition: PartitionId) -> Place {
         // The partition would refuse it when the command has long been acknowledged.
         if self.check().is_err() {
-            resume_unwind(Box::new(Halt::Limit(Limit::BodyBytes)));
+            resume_unwind(Box::new(UnwindReason::Limit(Limit::BodyBytes)));
         }
         let place = Place { partition, job: self.id };
         cx.send(&place.partition, &Enqueue { jobs: vec![self] });

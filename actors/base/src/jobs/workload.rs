@@ -47,7 +47,7 @@ enum Operation {
 
 /// Expected state of a job.
 #[derive(Debug)]
-struct Known {
+struct JobModel {
     partition: PartitionId,
     group: Option<String>,
     enqueued: Fate,
@@ -71,7 +71,7 @@ struct Working {
     pending: PendingOperations<Operation>,
     /// What each client works on.
     held: BTreeMap<usize, (PartitionId, TakenJob)>,
-    jobs: BTreeMap<JobId, Known>,
+    jobs: BTreeMap<JobId, JobModel>,
 }
 
 impl Working {
@@ -82,7 +82,7 @@ impl Working {
         let group = (group < self.groups).then(|| group.to_string());
         let is_delayed = group.is_none() && chance.hits(Odds(200_000));
         let start = if is_delayed { Start::After(2) } else { Start::Usual };
-        let known = Known {
+        let known = JobModel {
             partition: partition.clone(),
             group: group.clone(),
             enqueued: Fate::Unknown,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use entity::Time;
 
 use crate::limits::api::{CounterId, PARTS, Settle, Settled};
-use crate::limits::meter::{Meter, Quota, Verdict};
+use crate::limits::meter::{Meter, Quota, RateLimitVerdict};
 use crate::limits::rule::Algorithm;
 
 /// Interval of reports about a counter that is nearly used up.
@@ -80,14 +80,14 @@ impl Allowance {
     }
 
     /// Decides about a request. It counts once it is taken.
-    pub fn ask(&self, now: Time, units: u64) -> Verdict {
+    pub fn ask(&self, now: Time, units: u64) -> RateLimitVerdict {
         let (mut meter, time) = (self.meter.clone(), self.time(now));
         meter.spend(&self.quota, time, self.assumed());
         meter.ask(&self.quota, time, units)
     }
 
     /// Decides about a request, and takes its units if they are there.
-    pub fn take(&mut self, now: Time, units: u64) -> Verdict {
+    pub fn take(&mut self, now: Time, units: u64) -> RateLimitVerdict {
         if self.spent == 0 && self.wanted == 0 {
             self.since = now;
         }

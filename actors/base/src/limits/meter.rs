@@ -77,7 +77,7 @@ pub struct Slot {
 
 /// A decision about a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Verdict {
+pub struct RateLimitVerdict {
     /// Whether it is within the limit.
     pub is_allowed: bool,
     /// How long it is held back before it is served. Leaky buckets alone do that.
@@ -143,7 +143,7 @@ impl Meter {
     }
 
     /// Decides about a request of so many units. It counts once they are spent.
-    pub fn ask(&self, quota: &Quota, now: Time, units: u64) -> Verdict {
+    pub fn ask(&self, quota: &Quota, now: Time, units: u64) -> RateLimitVerdict {
         let left = quota.capacity().saturating_sub(self.spent(quota, now));
         let is_allowed = left >= units;
         let delay = if quota.algorithm == Algorithm::LeakyBucket && is_allowed {
@@ -151,7 +151,7 @@ impl Meter {
         } else {
             Duration::ZERO
         };
-        Verdict {
+        RateLimitVerdict {
             is_allowed,
             delay,
             remaining: if is_allowed { left - units } else { 0 },

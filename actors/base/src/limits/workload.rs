@@ -36,12 +36,12 @@ struct Limited {
     pending: PendingOperations<CounterId>,
     /// What each node knows of a counter, and when it was told so.
     allowances: BTreeMap<(usize, CounterId), (Allowance, Time)>,
-    passed: BTreeMap<CounterId, Passed>,
+    passed: BTreeMap<CounterId, CounterModel>,
 }
 
 /// Requests that a counter has admitted.
 #[derive(Debug, Default)]
-struct Passed {
+struct CounterModel {
     units: u64,
     /// The first and the last time that the counter has told.
     times: Option<(Time, Time)>,
@@ -53,7 +53,7 @@ struct Passed {
 
 impl Limited {
     /// Most units that may have passed.
-    fn allowed(&self, passed: &Passed) -> u64 {
+    fn allowed(&self, passed: &CounterModel) -> u64 {
         let duration = passed.times.map_or(Duration::ZERO, |(first, last)| last.since(first));
         let micros = u64::try_from(duration.as_micros()).expect("a simulation is short");
         let flowed = micros * u64::from(self.quota.limit) / 1_000_000;

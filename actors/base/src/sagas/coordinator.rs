@@ -8,7 +8,7 @@ use crate::sagas::api::{
     RUNNING_MAX, ReadSaga, ReceiptId, RunningSagas, STEPS_MAX, STUCK_REFUSALS, SagaId, SagaState,
     SagaView, Sign, Step, StepCommand, UnknownSagaError,
 };
-use crate::sagas::progress::{Next, Progress};
+use crate::sagas::progress::{NextSagaAction, Progress};
 
 /// A coordinator. Its sagas are in its tables.
 #[data]
@@ -91,7 +91,7 @@ impl Handle<Begin> for Coordinator {
         self.running_count += 1;
         cx.put::<Plans>(&saga, &plan);
 
-        self.go_on(Running { saga, plan, progress }, next, cx);
+        self.go_on(RunningSaga { saga, plan, progress }, next, cx);
         Ok(())
     }
 }
@@ -99,7 +99,7 @@ impl Handle<Begin> for Coordinator {
 impl Handle<Advance> for Coordinator {
     fn handle(&mut self, advance: Advance, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let Advance { saga, attempt, sign } = advance;
-        if let Some(mut running) = Running::read(saga, cx)
+        if let Some(mut running) = RunningSaga::read(saga, cx)
             && let Some(next) = running.progress.advance(attempt, sign, &running.plan.steps)
         {
             self.go_on(running, next, cx);
@@ -114,7 +114,7 @@ impl Answer<ReadSaga> for Coordinator {
         read: ReadSaga,
         view: &Context<'_, Self>,
     ) -> Result<SagaView, UnknownSagaError> {
-        let running = Running::read(read.saga, view).map(Running::view);
+        let running = RunningSaga::read(read.saga, view).map(RunningSaga::view);
         let ended = || view.get::<Ended>(&read.saga).map(|it| it.view(read.saga));
         running.or_else(ended).ok_or(UnknownSagaError::Unknown)
     }
@@ -124,31 +124,32 @@ impl Answer<ListRunning> for Coordinator {
     fn answer(&self, list: ListRunning, view: &Context<'_, Self>) -> Result<RunningSagas, Never> {
         let from = list.after.map_or(SagaId::MIN, SagaId::next);
         let found = view.scan::<Positions>(&from, list.limit.items() + 1).into_iter();
-        let sagas = found.filter_map(|(saga, _)| Running::read(saga, view).map(Running::view));
+        let sagas =
+            found.filter_map(|(saga, _)| RunningSaga::read(saga, view).map(RunningSaga::view));
         Ok(RunningSagas { sagas: sagas.collect() })
     }
 }
 
 impl Coordinator {
-    fn go_on(&mut self, running: Running, next: Next, cx: &mut Context<'_, Self>) {
+    fn go_on(&mut self, running: RunningSaga, next: NextSagaAction, cx: &mut Context<'_, Self>) {
         let (saga, attempt) = (running.saga, running.progress.attempt);
         cx.put::<Positions>(&saga, &running.progress);
         let advance = |sign| Advance { saga, attempt, sign };
         match next {
-            Next::Send => {
+            NextSagaAction::Send => {
                 let command = running.command();
                 cx.send_request_or(command.request(), &advance(Sign::Refused));
                 confirm(command, &advance(Sign::Unconfirmed), cx);
             }
-            Next::Confirm => confirm(running.command(), &advance(Sign::Unconfirmed), cx),
-            Next::Wait(pause, sign) => cx.wake_at(cx.now() + pause, &advance(sign)),
-            Next::End => self.end(running, cx),
+            NextSagaAction::Confirm => confirm(running.command(), &advance(Sign::Unconfirmed), cx),
+            NextSagaAction::Wait(pause, sign) => cx.wake_at(cx.now() + pause, &advance(sign)),
+            NextSagaAction::End => self.end(running, cx),
         }
     }
 
     /// Keeps the outcome of a saga instead of the saga.
-    fn end(&mut self, running: Running, cx: &mut Context<'_, Self>) {
-        let Running { saga, plan, progress } = running;
+    fn end(&mut self, running: RunningSaga, cx: &mut Context<'_, Self>) {
+        let RunningSaga { saga, plan, progress } = running;
         self.running_count -= 1;
         cx.remove::<Plans>(&saga);
         cx.remove::<Positions>(&saga);
@@ -172,13 +173,13 @@ fn confirm(command: &StepCommand, unconfirmed: &Advance, cx: &mut Context<'_, Co
 }
 
 /// A saga that runs.
-struct Running {
+struct RunningSaga {
     saga: SagaId,
     plan: Plan,
     progress: Progress,
 }
 
-impl Running {
+impl RunningSaga {
     fn read(saga: SagaId, view: &Context<'_, Coordinator>) -> Option<Self> {
         let progress = view.get::<Positions>(&saga)?;
         let plan = view.get::<Plans>(&saga).expect("written and removed with its position");

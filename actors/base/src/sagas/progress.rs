@@ -35,7 +35,7 @@ pub enum Phase {
 
 /// Next action of a coordinator for a saga.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Next {
+pub(crate) enum NextSagaAction {
     /// Send the command in hand, and its receipt.
     Send,
     /// Ask the receipt again.
@@ -48,14 +48,19 @@ pub(crate) enum Next {
 
 impl Progress {
     /// A saga before its first command.
-    pub(crate) fn begin(steps: &[Step]) -> (Self, Next) {
+    pub(crate) fn begin(steps: &[Step]) -> (Self, NextSagaAction) {
         let mut progress = Self { phase: Phase::Forward, step: 0, attempt: 0, refusals: 0 };
         let next = progress.forward(0, steps);
         (progress, next)
     }
 
     /// Goes on after a sign; none when that is about an earlier command.
-    pub(crate) fn advance(&mut self, attempt: u32, sign: Sign, steps: &[Step]) -> Option<Next> {
+    pub(crate) fn advance(
+        &mut self,
+        attempt: u32,
+        sign: Sign,
+        steps: &[Step],
+    ) -> Option<NextSagaAction> {
         if attempt != self.attempt {
             return None;
         }
@@ -71,11 +76,11 @@ impl Progress {
                 // The receipt of this attempt is still on its way.
                 self.attempt += 1;
                 self.refusals += 1;
-                Next::Wait(pause(self.refusals), Sign::RetryDue)
+                NextSagaAction::Wait(pause(self.refusals), Sign::RetryDue)
             }
-            (Sign::Unconfirmed, _) => Next::Wait(CONFIRM_AGAIN, Sign::ConfirmationDue),
-            (Sign::ConfirmationDue, _) => Next::Confirm,
-            (Sign::RetryDue, _) => Next::Send,
+            (Sign::Unconfirmed, _) => NextSagaAction::Wait(CONFIRM_AGAIN, Sign::ConfirmationDue),
+            (Sign::ConfirmationDue, _) => NextSagaAction::Confirm,
+            (Sign::RetryDue, _) => NextSagaAction::Send,
         })
     }
 
@@ -107,21 +112,21 @@ impl Progress {
     }
 
     /// Takes the next step that has a command, beginning with `from`.
-    fn forward(&mut self, from: usize, steps: &[Step]) -> Next {
+    fn forward(&mut self, from: usize, steps: &[Step]) -> NextSagaAction {
         self.take((from..steps.len()).find(|it| steps[*it].command().is_some()))
     }
 
     /// Takes the next step before `before` that has a compensation.
-    fn back(&mut self, before: usize, steps: &[Step]) -> Next {
+    fn back(&mut self, before: usize, steps: &[Step]) -> NextSagaAction {
         self.take((0..before).rev().find(|it| steps[*it].compensation().is_some()))
     }
 
-    fn take(&mut self, step: Option<usize>) -> Next {
-        let Some(step) = step else { return Next::End };
+    fn take(&mut self, step: Option<usize>) -> NextSagaAction {
+        let Some(step) = step else { return NextSagaAction::End };
         self.step = u8::try_from(step).expect("the number of steps is limited");
         self.attempt += 1;
         self.refusals = 0;
-        Next::Send
+        NextSagaAction::Send
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::schedules::api::ScheduleError;
-use crate::schedules::rule::{Nth, Rule};
+use crate::schedules::rule::{NthWeekday, RecurrenceRule};
 
 /// Names that stand for whole expressions.
 const NICKNAMES: [(&str, &str); 7] = [
@@ -16,16 +16,17 @@ const NICKNAMES: [(&str, &str); 7] = [
     ("@YEARLY", "0 0 1 1 *"),
 ];
 
-const MINUTE: Field = Field { first: 0, last: 59, names: "" };
-const HOUR: Field = Field { first: 0, last: 23, names: "" };
-const DAY: Field = Field { first: 1, last: 31, names: "" };
-const MONTH: Field =
-    Field { first: 1, last: 12, names: "JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC" };
+const MINUTE: CronField = CronField { first: 0, last: 59, names: "" };
+const HOUR: CronField = CronField { first: 0, last: 23, names: "" };
+const DAY: CronField = CronField { first: 1, last: 31, names: "" };
+const MONTH: CronField =
+    CronField { first: 1, last: 12, names: "JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC" };
 /// Both 0 and 7 are Sunday.
-const WEEKDAY: Field = Field { first: 0, last: 7, names: "SUN MON TUE WED THU FRI SAT SUN" };
+const WEEKDAY: CronField =
+    CronField { first: 0, last: 7, names: "SUN MON TUE WED THU FRI SAT SUN" };
 
 /// The values of a field.
-struct Field {
+struct CronField {
     first: i16,
     last: i16,
     /// Their names from the first on, with spaces between them.
@@ -38,14 +39,15 @@ pub(super) fn is_cron(text: &str) -> bool {
 }
 
 /// Reads an expression in capitals.
-pub(super) fn read(text: &str) -> Result<Rule, ScheduleError> {
+pub(super) fn read(text: &str) -> Result<RecurrenceRule, ScheduleError> {
     let wrong = |part: &str| ScheduleError::RuleSyntax { part: part.to_owned() };
     let fields = NICKNAMES.iter().find(|it| it.0 == text).map_or(text, |it| it.1);
     let fields: Vec<&str> = fields.split_whitespace().collect();
     let [minute, hour, day, month, weekday] = fields[..] else { return Err(wrong(text)) };
-    let read = |field: &Field, text: &str| field.read(text).ok_or_else(|| wrong(text));
-    let nth = |it: i16| Nth { nth: 0, weekday: i8::try_from((it + 6) % 7).expect("below 7") };
-    Ok(Rule {
+    let read = |field: &CronField, text: &str| field.read(text).ok_or_else(|| wrong(text));
+    let nth =
+        |it: i16| NthWeekday { nth: 0, weekday: i8::try_from((it + 6) % 7).expect("below 7") };
+    Ok(RecurrenceRule {
         interval: 1,
         seconds: vec![0],
         minutes: read(&MINUTE, minute)?,
@@ -54,11 +56,11 @@ pub(super) fn read(text: &str) -> Result<Rule, ScheduleError> {
         months: read(&MONTH, month)?,
         weekdays: read(&WEEKDAY, weekday)?.into_iter().map(nth).collect(),
         is_either_day: !day.starts_with('*') && !weekday.starts_with('*'),
-        ..Rule::default()
+        ..RecurrenceRule::default()
     })
 }
 
-impl Field {
+impl CronField {
     /// Reads a list of values and ranges with steps: `1,10-20/5,*/15`. Yields them sorted, and each once.
     fn read(&self, text: &str) -> Option<Vec<i16>> {
         let mut values = BTreeSet::new();

@@ -7,12 +7,12 @@ use jiff::ToSpan;
 use jiff::civil::{Date, DateTime};
 
 use crate::schedules::api::AHEAD_YEARS_MAX;
-use crate::schedules::rule::{Frequency, Nth, Rule};
+use crate::schedules::rule::{Frequency, NthWeekday, RecurrenceRule};
 
 /// Days of a week.
 const WEEK: i16 = 7;
 
-impl Rule {
+impl RecurrenceRule {
     /// All times that the rule means, in their order: from `from` on, and some before. `start` is the first that it
     /// may mean, and the beginning of its intervals. It may mean no others: the search for the next one has an end.
     pub(super) fn times(&self, start: DateTime, from: DateTime) -> impl Iterator<Item = DateTime> {
@@ -31,7 +31,7 @@ impl Rule {
         times.skip_while(move |it| *it < start)
     }
 
-    /// As [`Rule::times`], for a rule whose periods are hours or minutes: of `unit` minutes.
+    /// As [`RecurrenceRule::times`], for a rule whose periods are hours or minutes: of `unit` minutes.
     pub(super) fn times_within_days(
         &self,
         unit: i64,
@@ -172,7 +172,7 @@ impl Rule {
     }
 
     /// Whether a date is this weekday of its month, or of its year if the rule names no months.
-    fn is_nth(&self, Nth { nth, weekday }: Nth, date: Date) -> bool {
+    fn is_nth(&self, NthWeekday { nth, weekday }: NthWeekday, date: Date) -> bool {
         if date.weekday().to_monday_zero_offset() != weekday {
             return false;
         }

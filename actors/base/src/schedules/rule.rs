@@ -15,7 +15,7 @@ const DATE_CHARS: usize = "20261231".len();
 
 /// A recurrence rule. What it limits to nothing is empty.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Rule {
+pub struct RecurrenceRule {
     pub(super) frequency: Frequency,
     pub(super) interval: i64,
     pub(super) count: Option<u32>,
@@ -24,7 +24,7 @@ pub struct Rule {
     pub(super) weeks: Vec<i16>,
     pub(super) year_days: Vec<i16>,
     pub(super) month_days: Vec<i16>,
-    pub(super) weekdays: Vec<Nth>,
+    pub(super) weekdays: Vec<NthWeekday>,
     pub(super) hours: Vec<i16>,
     pub(super) minutes: Vec<i16>,
     pub(super) seconds: Vec<i16>,
@@ -55,14 +55,14 @@ pub enum Frequency {
 
 /// A weekday, or one of those of a month or year.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Nth {
+pub struct NthWeekday {
     /// Which one: from the end when negative, each when 0.
     pub(super) nth: i16,
     /// Counted from Monday.
     pub(super) weekday: i8,
 }
 
-impl Rule {
+impl RecurrenceRule {
     /// Reads a rule, or a cron expression.
     pub fn read(text: &str) -> Result<Self, ScheduleError> {
         if text.len() > RULE_BYTES_MAX {
@@ -109,7 +109,9 @@ impl Rule {
             "BYWEEKNO" => self.weeks = numbers(1..=53, true)?,
             "BYYEARDAY" => self.year_days = numbers(1..=366, true)?,
             "BYMONTHDAY" => self.month_days = numbers(1..=31, true)?,
-            "BYDAY" => self.weekdays = value.split(',').map(Nth::read).collect::<Option<_>>()?,
+            "BYDAY" => {
+                self.weekdays = value.split(',').map(NthWeekday::read).collect::<Option<_>>()?;
+            }
             "BYHOUR" => self.hours = numbers(0..=23, false)?,
             "BYMINUTE" => self.minutes = numbers(0..=59, false)?,
             "BYSECOND" => self.seconds = numbers(0..=59, false)?,
@@ -187,7 +189,7 @@ impl Rule {
         }
         if self.frequency == Frequency::Weekly || !self.weeks.is_empty() {
             let weekday = start.weekday().to_monday_zero_offset();
-            self.weekdays.push(Nth { nth: 0, weekday });
+            self.weekdays.push(NthWeekday { nth: 0, weekday });
         } else if self.frequency != Frequency::Daily {
             self.month_days.push(start.day().into());
             if self.frequency == Frequency::Yearly {
@@ -212,7 +214,7 @@ impl Frequency {
     }
 }
 
-impl Nth {
+impl NthWeekday {
     /// Reads `MO`, `1MO` or `-1MO`.
     fn read(text: &str) -> Option<Self> {
         let (nth, day) = text.split_at_checked(text.len().checked_sub(2)?)?;

@@ -12,7 +12,7 @@ use jiff::SignedDuration;
 use jiff::civil::DateTime;
 
 use crate::schedules::api::{CalendarTime, EXCEPTIONS_MAX, Exception, ScheduleError, ScheduledRun};
-use crate::schedules::rule::Rule;
+use crate::schedules::rule::RecurrenceRule;
 use crate::zone::Zone;
 
 /// More than a change of the clock skips: two hours, at the Troll station.
@@ -35,7 +35,7 @@ enum Pattern {
     Once,
     /// Every so many seconds.
     Every(i64),
-    Dates(Box<Rule>),
+    Dates(Box<RecurrenceRule>),
 }
 
 impl Timing {
@@ -49,7 +49,7 @@ impl Timing {
         if except.len() > EXCEPTIONS_MAX {
             return Err(ScheduleError::Exceptions { count: except.len() as u64 });
         }
-        let rule = rule.map(Rule::read).transpose()?;
+        let rule = rule.map(RecurrenceRule::read).transpose()?;
         let is_absolute = match &rule {
             None => matches!(start, CalendarTime::Utc(_)),
             Some(rule) => rule.seconds_between().is_some(),

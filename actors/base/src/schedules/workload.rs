@@ -45,7 +45,7 @@ enum Operation {
 
 /// Expected state of a schedule. Its name is its number, and that of its queue.
 #[derive(Debug)]
-struct Known {
+struct ScheduleModel {
     start: Time,
     is_collapsed: bool,
     fate: Fate,
@@ -59,7 +59,7 @@ struct Scheduling {
     schedules_max: usize,
     /// One that had not begun when a client asked.
     minute: Option<Time>,
-    schedules: Vec<Known>,
+    schedules: Vec<ScheduleModel>,
     pending: PendingOperations<Operation>,
 }
 
@@ -77,7 +77,7 @@ impl Scheduling {
         let number = self.schedules.len();
         let start = minute + MINUTE * u32::try_from(chance.below(3)).expect("a few");
         let (runs, is_collapsed) = (chance.within(1..=5), chance.hits(Odds(300_000)));
-        self.schedules.push(Known { start, is_collapsed, fate: Fate::Unknown, runs });
+        self.schedules.push(ScheduleModel { start, is_collapsed, fate: Fate::Unknown, runs });
         self.pending.begin(client, Operation::Set(number));
         let set = SetSchedule {
             name: name(number),
@@ -95,7 +95,7 @@ impl Scheduling {
 
     /// How many jobs a schedule may have enqueued when all its time has passed, or some of it.
     fn allowed(&self, number: usize, is_over: bool) -> RangeInclusive<u64> {
-        let Known { is_collapsed, fate, runs, .. } = self.schedules[number];
+        let ScheduleModel { is_collapsed, fate, runs, .. } = self.schedules[number];
         match fate {
             Fate::Refused => 0..=0,
             Fate::Done if is_over && is_collapsed => 1..=runs,

@@ -15,7 +15,7 @@ use crate::chat::tables::{Departures, FormerMembers, Invitations, Member, Member
 
 /// What a user may do in a conversation. Each level includes the ones before it.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) enum Access {
+pub(super) enum ConversationAccess {
     /// The user does not learn whether it exists.
     None,
     /// Sees its name and size.
@@ -50,23 +50,25 @@ pub struct FindLastReadable {}
 
 impl Conversation {
     /// What a user may do now.
-    pub(super) fn access(&self, user: UserId, cx: &Cx<'_>) -> Access {
+    pub(super) fn access(&self, user: UserId, cx: &Cx<'_>) -> ConversationAccess {
         if !self.exists() {
-            return Access::None;
+            return ConversationAccess::None;
         }
         match cx.get::<Members>(&user).map(|it| it.role) {
-            Some(ChatRole::Owner) => Access::Own,
-            Some(ChatRole::Admin) => Access::Moderate,
-            Some(_) if self.is_read_only => Access::Read,
-            Some(_) => Access::Write,
-            None if self.is_open() || cx.get::<Invitations>(&user).is_some() => Access::Preview,
-            None => Access::None,
+            Some(ChatRole::Owner) => ConversationAccess::Own,
+            Some(ChatRole::Admin) => ConversationAccess::Moderate,
+            Some(_) if self.is_read_only => ConversationAccess::Read,
+            Some(_) => ConversationAccess::Write,
+            None if self.is_open() || cx.get::<Invitations>(&user).is_some() => {
+                ConversationAccess::Preview
+            }
+            None => ConversationAccess::None,
         }
     }
 
     /// The membership of a user who may read.
     pub(super) fn reader(&self, user: UserId, cx: &Cx<'_>) -> Option<Member> {
-        (self.access(user, cx) >= Access::Read).then(|| cx.get::<Members>(&user))?
+        (self.access(user, cx) >= ConversationAccess::Read).then(|| cx.get::<Members>(&user))?
     }
 
     /// The caller, who may read. Other users do not learn whether the conversation exists.
@@ -78,7 +80,7 @@ impl Conversation {
     /// Checks the caller's access to a group or channel, and yields the caller's role.
     pub(super) fn require(
         &self,
-        access: Access,
+        access: ConversationAccess,
         cx: &Cx<'_>,
     ) -> Result<ChatRole, ConversationError> {
         let (user, member) = self.calling_reader(cx)?;
@@ -93,7 +95,7 @@ impl Conversation {
 
     /// Checks that the caller moderates, and has a higher role than a user.
     pub(super) fn require_above(&self, user: UserId, cx: &Cx<'_>) -> Result<(), ConversationError> {
-        let own = self.require(Access::Moderate, cx)?;
+        let own = self.require(ConversationAccess::Moderate, cx)?;
         if role_of(user, cx) < Some(own) { Ok(()) } else { Err(ConversationError::Forbidden) }
     }
 
@@ -123,7 +125,7 @@ impl Answer<ListDepartures> for Conversation {
 impl Answer<FindLastReadable> for Conversation {
     fn answer(&self, _: FindLastReadable, cx: &Cx<'_>) -> Result<Seq, NoMemberError> {
         let user = caller(cx)?;
-        if self.access(user, cx) >= Access::Read {
+        if self.access(user, cx) >= ConversationAccess::Read {
             return Ok(self.last);
         }
         cx.get::<FormerMembers>(&user).filter(|_| self.exists()).ok_or(NoMemberError::Unknown)

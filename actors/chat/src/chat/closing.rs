@@ -12,7 +12,7 @@ use crate::chat::tables::{Bans, ClientIds, Details, FormerMembers, Reactions};
 use crate::chat::take_down::with_content;
 
 /// Pause between two removals: each is told to all members.
-const PAUSE: Duration = Duration::from_millis(20);
+const REMOVAL_PAUSE: Duration = Duration::from_millis(20);
 
 impl Handle<EraseUser> for Conversation {
     fn handle(&mut self, erase: EraseUser, cx: &mut Cx<'_>) -> Result<(), Never> {
@@ -43,7 +43,7 @@ impl Handle<EraseUser> for Conversation {
         } else {
             return Ok(());
         }
-        cx.wake_at(cx.now() + PAUSE, &erase);
+        cx.wake_at(cx.now() + REMOVAL_PAUSE, &erase);
         Ok(())
     }
 }

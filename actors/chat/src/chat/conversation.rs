@@ -4,7 +4,7 @@ use base::accounts::api::UserId;
 use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Time, data};
 
-use crate::chat::access::{Access, caller};
+use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::api::{
     ChatChange, ChatRole, ConversationError, ConversationId, ConversationKind, Conversations,
     CreateConversation, EditConversation, INVITED_MAX, Invite, MuteConversation, NAME_CHARS_MAX,
@@ -114,7 +114,7 @@ impl Handle<StartDirect> for Conversation {
 
 impl Handle<EditConversation> for Conversation {
     fn handle(&mut self, edit: EditConversation, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
-        self.require(Access::Moderate, cx)?;
+        self.require(ConversationAccess::Moderate, cx)?;
         if let Some(name) = edit.name {
             check_name(&name)?;
             self.name = Some(name);
@@ -140,7 +140,7 @@ impl Handle<MuteConversation> for Conversation {
 impl Answer<Summarize> for Conversation {
     fn answer(&self, _: Summarize, cx: &Cx<'_>) -> Result<Summary, NoMemberError> {
         let user = caller(cx)?;
-        if self.access(user, cx) < Access::Preview {
+        if self.access(user, cx) < ConversationAccess::Preview {
             return Err(NoMemberError::Unknown);
         }
         Ok(self.summary(user, cx))

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use entity::{Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, data};
 
-use crate::chat::access::Access;
+use crate::chat::access::ConversationAccess;
 use crate::chat::api::{
     ChatMessage, ConversationDeleted, ConversationError, ConversationId, MessageDeleted, Seq,
 };
@@ -22,7 +22,7 @@ use crate::chat::tables::{
 const PAGE: usize = 100;
 
 /// Pause between two pages, which leaves the shard to other conversations.
-const PAUSE: Duration = Duration::from_millis(20);
+const DELETION_PAUSE: Duration = Duration::from_millis(20);
 
 /// Deletes a group or a channel with all its messages, for all members. For the owner.
 #[data]
@@ -49,7 +49,7 @@ impl Operation for DeleteConversation {
 
 impl Handle<DeleteConversation> for Conversation {
     fn handle(&mut self, _: DeleteConversation, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
-        self.require(Access::Own, cx)?;
+        self.require(ConversationAccess::Own, cx)?;
 
         self.name = None;
         store_details(|it| it.picture = None, cx);
@@ -73,7 +73,7 @@ impl Handle<PurgeConversation> for Conversation {
             || remove_messages::<TakenDown>(cx) > 0
             || remove_messages::<Messages>(cx) > 0
         {
-            cx.wake_at(cx.now() + PAUSE, &purge);
+            cx.wake_at(cx.now() + DELETION_PAUSE, &purge);
         }
         Ok(())
     }

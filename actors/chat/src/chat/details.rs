@@ -11,7 +11,7 @@ use entity::route::present;
 use entity::{Answer, Handle, Operating, Operation, ProblemClass, Stop, Time, data};
 use files::media::api::{FileId, FileUse, LibraryId, ReadFile, attach_files, detach_files};
 
-use crate::chat::access::{Access, caller};
+use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::api::{
     ChatChange, ConversationError, ConversationId, ConversationKind, ConversationWritten,
     CreateConversation, EditConversation, NAME_CHARS_MAX, NoMemberError, Seq, Summary,
@@ -164,7 +164,7 @@ impl Handle<UpdateConversation> for Conversation {
             update;
         let is_for_groups = topic.is_some() || category.is_some() || picture.is_some();
         if is_for_groups {
-            self.require(Access::Moderate, cx)?;
+            self.require(ConversationAccess::Moderate, cx)?;
         }
         if topic.iter().flatten().any(|it| !fits(it, TOPIC_CHARS_MAX)) {
             return Err(ConversationError::Topic);
@@ -197,7 +197,7 @@ impl Handle<UpdateConversation> for Conversation {
 
 impl Answer<ReadDetails> for Conversation {
     fn answer(&self, _: ReadDetails, cx: &Cx<'_>) -> Result<ConversationDetails, NoMemberError> {
-        if self.access(caller(cx)?, cx) < Access::Preview {
+        if self.access(caller(cx)?, cx) < ConversationAccess::Preview {
             return Err(NoMemberError::Unknown);
         }
         Ok(details(cx))

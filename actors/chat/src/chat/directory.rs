@@ -7,7 +7,7 @@ use entity::{
     data,
 };
 
-use crate::chat::access::Access;
+use crate::chat::access::ConversationAccess;
 use crate::chat::api::{
     ChannelDirectories, ChannelDirectoryId, ConversationId, ConversationKind, ListingError,
     NoMemberError, Summarize,
@@ -132,7 +132,7 @@ impl Handle<SetChannelListing> for Conversation {
         if self.kind != ConversationKind::Channel {
             return Err(ListingError::NoChannel);
         }
-        if self.access(user, cx) < Access::Moderate {
+        if self.access(user, cx) < ConversationAccess::Moderate {
             return Err(ListingError::Forbidden);
         }
 

@@ -5,7 +5,7 @@ use base::page::{PageLimit, page};
 use entity::limits::ANSWER_BYTES_MAX;
 use entity::{Answer, Data, Table, data};
 
-use crate::chat::access::{Access, caller};
+use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::api::{ChatMessage, MessageError, NoMemberError, Seq};
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::messages::{reactions_of, stored};
@@ -56,7 +56,8 @@ pub struct FindMessage {
 impl Answer<PageMessages> for Conversation {
     fn answer(&self, asked: PageMessages, cx: &Cx<'_>) -> Result<StoredMessages, NoMemberError> {
         let user = caller(cx)?;
-        if self.access(user, cx) < Access::Read && !probe::mutant!(ChatHistoryUnchecked) {
+        if self.access(user, cx) < ConversationAccess::Read && !probe::mutant!(ChatHistoryUnchecked)
+        {
             return Err(NoMemberError::Unknown);
         }
         let rows = match asked.thread {
@@ -89,7 +90,7 @@ impl Answer<FindMessage> for Conversation {
         if probe::mutant!(ChatChannelUnchecked) || probe::mutant!(ChatPreviewUnchecked) {
             return found;
         }
-        if self.access(user, cx) >= Access::Read {
+        if self.access(user, cx) >= ConversationAccess::Read {
             return found;
         }
         // Former members export what they wrote, which only they could have edited, without what others add to it.

@@ -4,7 +4,7 @@ use base::accounts::api::UserId;
 use base::page::page;
 use entity::{Answer, Handle, Id, Never, Time};
 
-use crate::chat::access::{Access, caller};
+use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::api::{
     Ban, CHANNEL_MEMBERS_MAX, ChatChange, ChatInboxId, ChatRole, ConversationError,
     ConversationKind, Evict, GROUP_MEMBERS_MAX, Invite, Join, LargeAboveMembers, LiftBan, NoteRole,
@@ -25,7 +25,7 @@ impl Handle<Invite> for Conversation {
         Invite { user }: Invite,
         cx: &mut Cx<'_>,
     ) -> Result<(), ConversationError> {
-        self.require(Access::Read, cx)?;
+        self.require(ConversationAccess::Read, cx)?;
         match role_of(user, cx) {
             Some(ChatRole::Banned) => return Err(ConversationError::Banned),
             // An older invitation without an inviter gets one, so that no block of another member ends it.
@@ -104,7 +104,7 @@ impl Handle<LiftBan> for Conversation {
         LiftBan { user }: LiftBan,
         cx: &mut Cx<'_>,
     ) -> Result<(), ConversationError> {
-        self.require(Access::Moderate, cx)?;
+        self.require(ConversationAccess::Moderate, cx)?;
         if role_of(user, cx) == Some(ChatRole::Banned) {
             self.set_role(user, None, cx);
         }
@@ -115,7 +115,7 @@ impl Handle<LiftBan> for Conversation {
 impl Handle<SetChatRole> for Conversation {
     fn handle(&mut self, set: SetChatRole, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
         let (SetChatRole { user, role }, owner) = (set, caller(cx)?);
-        self.require(Access::Own, cx)?;
+        self.require(ConversationAccess::Own, cx)?;
         if user == owner || role < ChatRole::Member || role_of(user, cx) < Some(ChatRole::Member) {
             return Err(ConversationError::Role);
         }
@@ -151,7 +151,7 @@ impl Answer<PageRoster> for Conversation {
             }
             Roster::Invited => outside(cx.scan::<Invitations>(&from, wanted), ChatRole::Invited),
             Roster::Banned => {
-                self.require(Access::Moderate, cx)?;
+                self.require(ConversationAccess::Moderate, cx)?;
                 outside(cx.scan::<Bans>(&from, wanted), ChatRole::Banned)
             }
         };

@@ -8,7 +8,7 @@ use entity::route::present;
 use entity::{Handle, data};
 use social::posts::api::Mention;
 
-use crate::chat::access::{Access, caller};
+use crate::chat::access::{ConversationAccess, caller};
 use crate::chat::api::{
     AddReaction, Append, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatChange, ChatInboxId, ChatMessage,
     DeleteMessage, EmojiCount, MessageDeleted, MessageError, MessageWritten, NEW_REACTIONS_MAX,
@@ -177,7 +177,9 @@ impl Handle<DeleteMessage> for Conversation {
     fn handle(&mut self, delete: DeleteMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
         let (user, _) = self.calling_reader(cx)?;
         let message = with_content(delete.seq, cx)?;
-        if message.author.is_some_and(|it| it != user) && self.access(user, cx) < Access::Moderate {
+        if message.author.is_some_and(|it| it != user)
+            && self.access(user, cx) < ConversationAccess::Moderate
+        {
             return Err(MessageError::NotOwn);
         }
         self.delete(&message, cx);
@@ -223,7 +225,7 @@ impl Handle<RemoveChatReaction> for Conversation {
 impl Conversation {
     fn writer(&self, cx: &Cx<'_>) -> Result<UserId, MessageError> {
         let (user, _) = self.calling_reader(cx)?;
-        if self.access(user, cx) < Access::Write {
+        if self.access(user, cx) < ConversationAccess::Write {
             return Err(MessageError::ReadOnly);
         }
         Ok(user)

@@ -3,7 +3,7 @@
 use base::accounts::api::UserId;
 use entity::{Answer, Handle, Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use crate::chat::access::Access;
+use crate::chat::access::ConversationAccess;
 use crate::chat::api::{
     ChatChange, ConversationId, ConversationKind, NoMemberError, PINS_MAX, PinMessageError, Seq,
     StoredMessages,
@@ -119,7 +119,8 @@ impl Conversation {
     fn pinner(&self, cx: &Cx<'_>) -> Result<UserId, PinMessageError> {
         let (user, _) = self.calling_reader(cx).or(Err(PinMessageError::NoMember))?;
         let is_direct = self.kind == ConversationKind::Direct;
-        let needed = if is_direct { Access::Write } else { Access::Moderate };
+        let needed =
+            if is_direct { ConversationAccess::Write } else { ConversationAccess::Moderate };
         if self.access(user, cx) < needed { Err(PinMessageError::Forbidden) } else { Ok(user) }
     }
 }

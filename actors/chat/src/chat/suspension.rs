@@ -6,7 +6,7 @@
 use base::accounts::api::{Standing, StandingChanged, UserId};
 use entity::{Handle, Id, Never, data};
 
-use crate::chat::access::Access;
+use crate::chat::access::ConversationAccess;
 use crate::chat::api::{ChatInboxId, ChatRole, ConversationId, ConversationKind, Seq};
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::directory::{delist, list};
@@ -124,7 +124,7 @@ impl Handle<FollowStanding> for Conversation {
 impl Handle<WithdrawOffers> for Conversation {
     fn handle(&mut self, withdraw: WithdrawOffers, cx: &mut Cx<'_>) -> Result<(), Never> {
         let user = withdraw.user;
-        if self.access(user, cx) == Access::Own {
+        if self.access(user, cx) == ConversationAccess::Own {
             delist(cx);
         }
         self.revoke_invitations(user, UserId::MIN, cx);
@@ -152,7 +152,7 @@ impl Conversation {
             suspension.request = waiting.map(|it| it.read);
             self.end_pending(receiver, cx);
         }
-        if self.access(user, cx) == Access::Own && cx.get::<Listing>(&()).is_some() {
+        if self.access(user, cx) == ConversationAccess::Own && cx.get::<Listing>(&()).is_some() {
             suspension.was_listed = true;
             delist(cx);
         }
@@ -171,15 +171,16 @@ impl Conversation {
             cx.put::<Members>(&receiver, &Member::new(ChatRole::Invited, read, self.last_at));
         }
         // The heir's decisions stand: the user may have been dismissed, or the conversation passed on.
-        if let Some(heir) = suspension.heir.filter(|it| self.access(*it, cx) == Access::Own)
-            && self.access(user, cx) == Access::Moderate
+        if let Some(heir) =
+            suspension.heir.filter(|it| self.access(*it, cx) == ConversationAccess::Own)
+            && self.access(user, cx) == ConversationAccess::Moderate
         {
             let role = if suspension.was_heir_admin { ChatRole::Admin } else { ChatRole::Member };
             self.set_role(heir, Some(role), cx);
             self.set_role(user, Some(ChatRole::Owner), cx);
         }
         self.replace_suspended_owner(cx);
-        if suspension.was_listed && self.access(user, cx) >= Access::Moderate {
+        if suspension.was_listed && self.access(user, cx) >= ConversationAccess::Moderate {
             list(cx);
         }
     }
@@ -218,7 +219,7 @@ impl Conversation {
 
     /// If a suspended user is the owner and has an heir, that one becomes the owner and the user an admin.
     fn hand_over(&mut self, user: UserId, mut suspension: Suspension, cx: &mut Cx<'_>) {
-        if self.access(user, cx) == Access::Own
+        if self.access(user, cx) == ConversationAccess::Own
             && let Some(heir) = active_heir(cx)
         {
             suspension.heir = Some(heir);

@@ -9,7 +9,7 @@ use std::iter::successors;
 use base::accounts::api::UserId;
 use entity::Handle;
 
-use crate::chat::access::Access;
+use crate::chat::access::ConversationAccess;
 use crate::chat::api::{
     ChatActivity, ChatChange, ChatMessage, ChatRole, MarkConversationRead, MessageError,
     NoMemberError, NoteTyping, OWN_ANSWERS_MAX, ReadReceipt, Seq, TYPING_PAUSE,
@@ -46,7 +46,10 @@ impl Handle<NoteTyping> for Conversation {
     fn handle(&mut self, _: NoteTyping, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
         let (user, member) = self.calling_reader(cx)?;
         let is_due = cx.now().since(member.typed_at) >= TYPING_PAUSE;
-        if is_due && self.shares_activity(&member) && self.access(user, cx) >= Access::Write {
+        if is_due
+            && self.shares_activity(&member)
+            && self.access(user, cx) >= ConversationAccess::Write
+        {
             cx.put::<Members>(&user, &Member { typed_at: cx.now(), ..member });
             cx.append::<Activities>(&ChatActivity::Typing(user));
         }

@@ -13,7 +13,7 @@ use crate::presence::watch::{PresenceChannel, PresenceOfUsers};
 
 /// A follow or block of the second user by the first. Each is called once at most, and never taken back.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) enum Tie {
+pub(super) enum UserRelation {
     Follows(UserId, UserId),
     Blocks(UserId, UserId),
 }
@@ -22,11 +22,11 @@ pub(super) enum Tie {
 #[derive(Debug)]
 pub(super) struct Facts {
     pub(super) audiences: BTreeMap<UserId, PresenceAudience>,
-    planned: Vec<Tie>,
-    called: BTreeMap<Tie, Fate>,
+    planned: Vec<UserRelation>,
+    called: BTreeMap<UserRelation, Fate>,
 }
 
-impl Tie {
+impl UserRelation {
     pub(super) fn call(self) -> Call {
         match self {
             Self::Follows(by, user) => Call::command(&FollowerId(by), &Follow { user }),
@@ -43,8 +43,8 @@ impl Facts {
         let mut planned = Vec::new();
         for by in users {
             for user in users.iter().filter(|it| *it != by) {
-                planned.extend(chance.flips().then_some(Tie::Follows(*by, *user)));
-                planned.extend((chance.below(5) == 0).then_some(Tie::Blocks(*by, *user)));
+                planned.extend(chance.flips().then_some(UserRelation::Follows(*by, *user)));
+                planned.extend((chance.below(5) == 0).then_some(UserRelation::Blocks(*by, *user)));
             }
         }
         chance.shuffle(&mut planned);
@@ -52,13 +52,13 @@ impl Facts {
     }
 
     /// The next tie to call, if one is left.
-    pub(super) fn begin(&mut self) -> Option<Tie> {
+    pub(super) fn begin(&mut self) -> Option<UserRelation> {
         let tie = self.planned.pop()?;
         self.called.insert(tie, Fate::Unknown);
         Some(tie)
     }
 
-    pub(super) fn end(&mut self, tie: Tie, fate: Fate) {
+    pub(super) fn end(&mut self, tie: UserRelation, fate: Fate) {
         self.called.insert(tie, fate);
     }
 
@@ -84,10 +84,10 @@ impl Facts {
         };
         let by_audience = match self.audiences[&user] {
             PresenceAudience::Everyone => sees,
-            PresenceAudience::Followed => may_be(Tie::Follows(user, reader), sees),
+            PresenceAudience::Followed => may_be(UserRelation::Follows(user, reader), sees),
             PresenceAudience::OnlyMe => !sees,
         };
-        let blocks = [Tie::Blocks(reader, user), Tie::Blocks(user, reader)];
+        let blocks = [UserRelation::Blocks(reader, user), UserRelation::Blocks(user, reader)];
         match (reader == user, sees) {
             (true, _) => sees,
             (false, true) => by_audience && blocks.iter().all(|it| may_be(*it, false)),

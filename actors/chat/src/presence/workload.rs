@@ -13,7 +13,7 @@ use crate::presence::api::{
     MyPresence, OwnPresence, PresenceId, PresenceStatus, SendHeartbeat, SetPresenceAudience,
     SignOffDevice, UserPresence,
 };
-use crate::presence::oracle::{Facts, Tie};
+use crate::presence::oracle::{Facts, UserRelation};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 45_000_000;
@@ -36,7 +36,7 @@ enum Doing {
     Beat(PresenceId),
     SignOff,
     Look,
-    Tie(Tie),
+    Tie(UserRelation),
 }
 
 #[derive(Debug)]

@@ -3,7 +3,7 @@
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
-use social::feeds::api::{HomeFeedError, HomePage, Wanted, members_feed};
+use social::feeds::api::{FeedPageRequest, HomeFeedError, HomePage, members_feed};
 
 use crate::lists::api::{AllMembers, ListId, ListOwnerId, UnknownListError};
 
@@ -29,7 +29,7 @@ impl Operation for ListFeed {
     fn run(&self, cx: &mut Operating<'_>) -> Result<HomePage, Stop> {
         let owner = ListOwnerId(UserId(cx.account()?));
         let members = cx.ask(&owner, &AllMembers { list: self.list })??;
-        let wanted = Wanted { cursor: self.cursor.as_deref(), limit: self.limit };
+        let wanted = FeedPageRequest { cursor: self.cursor.as_deref(), limit: self.limit };
         members_feed(members.users.into_iter().collect(), wanted, cx)
     }
 }

@@ -9,7 +9,7 @@ use social::posts::api::{PostRef, Visibility, look_up};
 
 use crate::recommendations::api::ChartId;
 use crate::recommendations::posts::{for_everyone, most_viewed, with_newest};
-use crate::recommendations::reader::{CHECKED_MAX, Candidate, Reader, summed};
+use crate::recommendations::reader::{CHECKED_MAX, ReaderProfile, ScoredCandidate, summed};
 use crate::recommendations::recommend::{Acquaintance, Recommendation, RecommendationReason};
 
 /// Most followed users whose follows are considered.
@@ -23,7 +23,7 @@ const SPARE: usize = 20;
 
 pub(super) fn people(
     limit: usize,
-    reader: &Reader,
+    reader: &ReaderProfile,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<Recommendation>, Stop> {
     let near = from_graph(reader, cx)?;
@@ -39,7 +39,10 @@ pub(super) fn people(
 
 /// Resource allocation: each followed user spreads a vote over those whom they follow. The vote is larger the more
 /// follows they have in common with the reader.
-fn from_graph(reader: &Reader, cx: &mut Operating<'_>) -> Result<Vec<Candidate<UserId>>, Stop> {
+fn from_graph(
+    reader: &ReaderProfile,
+    cx: &mut Operating<'_>,
+) -> Result<Vec<ScoredCandidate<UserId>>, Stop> {
     let users = reader.acquaintances(ACQUAINTANCES_MAX, cx)?;
     let counts = cx.ask_many_recent(users.iter().map(|it| (FollowerId(*it), Counts {})))?;
     let mut voters: Vec<_> =
@@ -58,13 +61,16 @@ fn from_graph(reader: &Reader, cx: &mut Operating<'_>) -> Result<Vec<Candidate<U
             let common = others.extract_if(.., |it| reader.follows(*it)).map(|_| 1.0).sum::<f64>();
             let score = (1.0 + common).sqrt() / f64::from(count.max(1));
             let reason = RecommendationReason::FollowedBy(Acquaintance { user });
-            others.into_iter().map(move |item| Candidate { item, score, reason })
+            others.into_iter().map(move |item| ScoredCandidate { item, score, reason })
         });
     Ok(summed(shares))
 }
 
 /// The authors of the public posts that a new account would get.
-fn authors(reader: &Reader, cx: &mut Operating<'_>) -> Result<Vec<Candidate<UserId>>, Stop> {
+fn authors(
+    reader: &ReaderProfile,
+    cx: &mut Operating<'_>,
+) -> Result<Vec<ScoredCandidate<UserId>>, Stop> {
     let popular = for_everyone(&most_viewed(ChartId::POSTS, cx)?, reader, cx)?;
     let mut posts = with_newest(popular, |of| !reader.follows(of.author), reader, cx)?;
     posts.truncate(CHECKED_MAX);
@@ -72,19 +78,17 @@ fn authors(reader: &Reader, cx: &mut Operating<'_>) -> Result<Vec<Candidate<User
     posts.retain(|it| {
         found.get(&it.item.post).is_some_and(|it| it.visibility == Visibility::Public)
     });
-    let author = |Candidate { item, score, reason }: Candidate<PostRef>| Candidate {
-        item: item.author,
-        score,
-        reason,
+    let author = |ScoredCandidate { item, score, reason }: ScoredCandidate<PostRef>| {
+        ScoredCandidate { item: item.author, score, reason }
     };
     Ok(summed(posts.into_iter().map(author)))
 }
 
 /// The first candidates that the reader wants, may see, and has not asked to follow.
 fn shown(
-    candidates: &[Candidate<UserId>],
+    candidates: &[ScoredCandidate<UserId>],
     limit: usize,
-    reader: &Reader,
+    reader: &ReaderProfile,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<Recommendation>, Stop> {
     let wanted = candidates.iter().filter(|it| reader.wants(it.item.0)).take(CHECKED_MAX);

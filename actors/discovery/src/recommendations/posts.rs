@@ -14,7 +14,7 @@ use social::reactions::api::{ListOwn, Reaction, ReactorId};
 use crate::recommendations::api::{
     ChartId, Heat, ListChart, ListCovisits, ReadAudience, Taste, ViewedPostId,
 };
-use crate::recommendations::reader::{CHECKED_MAX, Candidate, Reader, summed};
+use crate::recommendations::reader::{CHECKED_MAX, ReaderProfile, ScoredCandidate, summed};
 use crate::recommendations::recommend::{
     Acquaintance, Recommend, Recommendation, RecommendationKind, RecommendationReason as Reason,
 };
@@ -59,14 +59,14 @@ const SEEDS_MAX: usize = 10;
 /// Most followed users whose latest likes are read.
 const LIKERS_MAX: usize = 10;
 
-type Candidates = Vec<Candidate<PostRef>>;
+type Candidates = Vec<ScoredCandidate<PostRef>>;
 
 /// The posts of a chart with their heat.
 type Heats = BTreeMap<PostRef, Heat>;
 
 pub(super) fn posts(
     wanted: &Recommend,
-    reader: &Reader,
+    reader: &ReaderProfile,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<Recommendation>, Stop> {
     let only_videos = wanted.kind == RecommendationKind::Videos;
@@ -118,7 +118,7 @@ pub(super) fn most_viewed(chart: ChartId, cx: &mut Operating<'_>) -> Result<Heat
 /// Candidates that need no history: those of a chart, of the trends, and of the public feed.
 pub(super) fn for_everyone(
     chart: &Heats,
-    reader: &Reader,
+    reader: &ReaderProfile,
     cx: &mut Operating<'_>,
 ) -> Result<Candidates, Stop> {
     let newest = Page { before: None, limit: PageLimit::default() };
@@ -137,14 +137,14 @@ pub(super) fn for_everyone(
     let new = newest.iter().map(|it| PostRef { author: it.author, post: it.post });
     let new = new.map(|of| (of, NEW_SCORE * freshness(of, reader), Reason::New));
     let all = popular.chain(trending).chain(new);
-    Ok(all.map(|(item, score, reason)| Candidate { item, score, reason }).collect())
+    Ok(all.map(|(item, score, reason)| ScoredCandidate { item, score, reason }).collect())
 }
 
 /// The wanted candidates, summed and sorted, and behind them new posts if they are few.
 pub(super) fn with_newest(
     all: Candidates,
     is_wanted: impl Fn(PostRef) -> bool,
-    reader: &Reader,
+    reader: &ReaderProfile,
     cx: &mut Operating<'_>,
 ) -> Result<Candidates, Stop> {
     let ranked = summed(all.into_iter().filter(|it| is_wanted(it.item)));
@@ -155,15 +155,15 @@ pub(super) fn with_newest(
     let new = charts.into_iter().flatten().flat_map(|it| it.posts).filter(|it| is_wanted(it.of));
     let new = new.map(|it| {
         let score = FALLBACK_SCORE * freshness(it.of, reader);
-        Candidate { item: it.of, score, reason: Reason::New }
+        ScoredCandidate { item: it.of, score, reason: Reason::New }
     });
     Ok(summed(ranked.into_iter().chain(new)))
 }
 
 /// Weights the best candidates by how well their audiences match the reader's taste, and sorts again.
 fn rerank(
-    ranked: &mut [Candidate<PostRef>],
-    reader: &Reader,
+    ranked: &mut [ScoredCandidate<PostRef>],
+    reader: &ReaderProfile,
     cx: &mut Operating<'_>,
 ) -> Result<(), Stop> {
     let history = reader.history.seen.iter().map(|it| it.post).filter(|it| reader.wants(it.0));
@@ -182,7 +182,7 @@ fn rerank(
 fn seen_next(
     post: PostId,
     seen: &BTreeSet<PostId>,
-    reader: &Reader,
+    reader: &ReaderProfile,
     cx: &mut Operating<'_>,
 ) -> Result<Candidates, Stop> {
     let mut next = cx.ask_many_recent([(ViewedPostId(post), ListCovisits {})])?.remove(0)?.posts;
@@ -190,7 +190,7 @@ fn seen_next(
     let best = next.iter().map(|it| it.heat.0).max().unwrap_or(reader.now);
     let scored = next.iter().map(|it| {
         let score = NEXT_SCORE * it.heat.weight(best);
-        Candidate { item: it.of, score, reason: Reason::ViewedTogether }
+        ScoredCandidate { item: it.of, score, reason: Reason::ViewedTogether }
     });
     Ok(scored.collect())
 }
@@ -200,7 +200,7 @@ fn seen_next(
 fn covisited(
     kind: RecommendationKind,
     chart: &Heats,
-    reader: &Reader,
+    reader: &ReaderProfile,
     cx: &mut Operating<'_>,
 ) -> Result<Candidates, Stop> {
     let history = reader.history.seen.iter();
@@ -215,21 +215,21 @@ fn covisited(
             let views = chart.get(&it.of).map_or(it.heat, |all| it.heat.max(*all));
             let sizes = views.weight(reader.now).max(1.0) * (total + COVISIT_SHRINKAGE);
             let score = COVISIT_SCORE * common * common / sizes;
-            Candidate { item: it.of, score, reason: Reason::ViewedTogether }
+            ScoredCandidate { item: it.of, score, reason: Reason::ViewedTogether }
         })
     });
     Ok(scored.collect())
 }
 
 /// The posts that followed users have liked last.
-fn liked(reader: &Reader, cx: &mut Operating<'_>) -> Result<Candidates, Stop> {
+fn liked(reader: &ReaderProfile, cx: &mut Operating<'_>) -> Result<Candidates, Stop> {
     let users = reader.acquaintances(LIKERS_MAX, cx)?;
     let latest = ListOwn { reaction: Reaction::Like, before: None, limit: PageLimit::default() };
     let pages = cx.ask_many_recent(users.iter().map(|it| (ReactorId(*it), latest.clone())))?;
     let liked = users.into_iter().zip(pages.into_iter().flatten()).flat_map(|(user, page)| {
         let reason = Reason::LikedBy(Acquaintance { user });
         let of_others = page.posts.into_iter().filter(move |it| it.author != user);
-        of_others.map(move |item| Candidate {
+        of_others.map(move |item| ScoredCandidate {
             item,
             score: LIKED_SCORE * freshness(item, reader),
             reason,
@@ -239,7 +239,7 @@ fn liked(reader: &Reader, cx: &mut Operating<'_>) -> Result<Candidates, Stop> {
 }
 
 /// 1 for a new post. It decays as a view does.
-fn freshness(of: PostRef, reader: &Reader) -> f64 {
+fn freshness(of: PostRef, reader: &ReaderProfile) -> f64 {
     Heat(of.post.0.time().min(reader.now)).weight(reader.now)
 }
 
@@ -260,7 +260,7 @@ fn varied(mut ranked: Candidates) -> Candidates {
 /// excluded or dismissed authors.
 fn without_unavailable(
     mut cards: Vec<PostCard>,
-    reader: &Reader,
+    reader: &ReaderProfile,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<PostCard>, Stop> {
     let quoted: Vec<_> = cards.iter().filter_map(|it| it.quote).collect();

@@ -16,7 +16,7 @@ use crate::recommendations::recommend::RecommendationReason;
 pub(super) const CHECKED_MAX: usize = 250;
 
 /// The caller, with follows and history as they are now.
-pub(super) struct Reader {
+pub(super) struct ReaderProfile {
     pub(super) user: UserId,
     /// In the order of their ids.
     pub(super) followed: Vec<UserId>,
@@ -24,7 +24,7 @@ pub(super) struct Reader {
     pub(super) now: Time,
 }
 
-impl Reader {
+impl ReaderProfile {
     pub(super) fn read(cx: &mut Operating<'_>) -> Result<Self, Stop> {
         let user = UserId(cx.account()?);
         let (mut viewer, mut followed) =
@@ -80,7 +80,7 @@ impl Reader {
 
 /// A post or a person with its score.
 #[derive(Clone, Copy)]
-pub(super) struct Candidate<T> {
+pub(super) struct ScoredCandidate<T> {
     pub(super) item: T,
     pub(super) score: f64,
     pub(super) reason: RecommendationReason,
@@ -88,8 +88,8 @@ pub(super) struct Candidate<T> {
 
 /// Sums the scores of each item, and keeps the reason of the largest. The highest sum comes first.
 pub(super) fn summed<T: Copy + Ord>(
-    candidates: impl IntoIterator<Item = Candidate<T>>,
-) -> Vec<Candidate<T>> {
+    candidates: impl IntoIterator<Item = ScoredCandidate<T>>,
+) -> Vec<ScoredCandidate<T>> {
     let mut sums = BTreeMap::new();
     for candidate in candidates {
         let (sum, largest) = sums.entry(candidate.item).or_insert((0.0, candidate));
@@ -99,7 +99,7 @@ pub(super) fn summed<T: Copy + Ord>(
         }
     }
     let mut sums: Vec<_> =
-        sums.into_values().map(|(score, it)| Candidate { score, ..it }).collect();
+        sums.into_values().map(|(score, it)| ScoredCandidate { score, ..it }).collect();
     sums.sort_by(|one, other| other.score.total_cmp(&one.score));
     sums
 }

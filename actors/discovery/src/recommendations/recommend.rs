@@ -9,7 +9,7 @@ use social::posts::api::{PostCard, PostId};
 use crate::recommendations::api::RecommendError;
 use crate::recommendations::people::people;
 use crate::recommendations::posts::posts;
-use crate::recommendations::reader::Reader;
+use crate::recommendations::reader::ReaderProfile;
 
 /// Asks for people to follow, or for posts or videos to see. For more of them, report views and ask again.
 #[data]
@@ -95,10 +95,10 @@ impl Operation for Recommend {
         let items = match (self.kind, self.after) {
             (RecommendationKind::People, Some(_)) => return Err(RecommendError::PeopleAfter.into()),
             (RecommendationKind::People, None) => {
-                people(self.limit.items(), &Reader::read(cx)?, cx)?
+                people(self.limit.items(), &ReaderProfile::read(cx)?, cx)?
             }
             (RecommendationKind::Posts | RecommendationKind::Videos, _) => {
-                posts(self, &Reader::read(cx)?, cx)?
+                posts(self, &ReaderProfile::read(cx)?, cx)?
             }
         };
         Ok(Recommendations { items })

@@ -1,5 +1,5 @@
 //! Access rule of the drive. Every way to its files passes both halves: [`open_drive`] knows of accounts and blocks, and
-//! `Scope` of members and links, in the transaction that reads or writes.
+//! `DriveScope` of members and links, in the transaction that reads or writes.
 
 use base::accounts::api::{Profile, UserId};
 use entity::{Caller, Offset, Operating, Stop, data};
@@ -10,9 +10,9 @@ use crate::drive::links::admit;
 use crate::drive::pins::Pins;
 use crate::drive::sharing::Members;
 use crate::drive::state::{Cx, ROOT};
-use crate::drive::tree::{Node, locate};
+use crate::drive::tree::{DriveNode, locate};
 
-/// [`Scope::since`] of callers who get no earlier revisions.
+/// [`DriveScope::since`] of callers who get no earlier revisions.
 const NEVER: Offset = Offset(u64::MAX);
 
 /// What a caller may do. Each role has the rights of those before it.
@@ -47,9 +47,9 @@ pub fn open_drive(share: Option<ShareKey>, cx: &mut Operating<'_>) -> Result<Dri
 
 /// The part of a drive that a caller may use.
 #[derive(Clone, Debug)]
-pub(super) struct Scope {
+pub(super) struct DriveScope {
     /// For a pinned link or member, a file with the pinned revision. They cannot write, so it is never saved.
-    pub(super) root: Node,
+    pub(super) root: DriveNode,
     /// Where `root` is in the drive.
     pub(super) base: DrivePath,
     pub(super) role: Role,
@@ -59,7 +59,7 @@ pub(super) struct Scope {
     pub(super) user: UserId,
 }
 
-impl Scope {
+impl DriveScope {
     /// Opens a share, or the whole drive, for a caller who needs a role.
     pub(super) fn open(
         share: Option<ShareKey>,
@@ -81,9 +81,9 @@ impl Scope {
             }
         };
         let (mut root, base) = match share {
-            None => (Node::root(), DrivePath::default()),
+            None => (DriveNode::root(), DrivePath::default()),
             Some(ShareKey { entry, .. }) => {
-                let found = Node::get(entry, cx).zip(locate(entry, ROOT, cx));
+                let found = DriveNode::get(entry, cx).zip(locate(entry, ROOT, cx));
                 found.map(|(node, at)| (node, at.path)).ok_or(DriveError::ShareUnknown)?
             }
         };
@@ -95,17 +95,25 @@ impl Scope {
         (role >= needs).then_some(scope).ok_or(DriveError::Role)
     }
 
-    pub(super) fn find(&self, path: &DrivePath, cx: &Cx<'_>) -> Result<Node, DriveError> {
+    pub(super) fn find(&self, path: &DrivePath, cx: &Cx<'_>) -> Result<DriveNode, DriveError> {
         self.root.find(path, cx).ok_or(DriveError::Unknown)
     }
 
     /// The entry at a path, which is not the root.
-    pub(super) fn find_below(&self, path: &DrivePath, cx: &Cx<'_>) -> Result<Node, DriveError> {
+    pub(super) fn find_below(
+        &self,
+        path: &DrivePath,
+        cx: &Cx<'_>,
+    ) -> Result<DriveNode, DriveError> {
         if path.is_root() { Err(DriveError::Root) } else { self.find(path, cx) }
     }
 
     /// The entry at a path, which may be the root if a single file is shared.
-    pub(super) fn find_editable(&self, path: &DrivePath, cx: &Cx<'_>) -> Result<Node, DriveError> {
+    pub(super) fn find_editable(
+        &self,
+        path: &DrivePath,
+        cx: &Cx<'_>,
+    ) -> Result<DriveNode, DriveError> {
         if self.root.is_folder() { self.find_below(path, cx) } else { self.find(path, cx) }
     }
 
@@ -115,11 +123,11 @@ impl Scope {
     }
 
     /// Shows an entry of this scope, with the names of its path as they are stored.
-    pub(super) fn show(&self, node: &Node, cx: &Cx<'_>) -> DriveEntry {
+    pub(super) fn show(&self, node: &DriveNode, cx: &Cx<'_>) -> DriveEntry {
         self.show_at(node, locate(node.id, self.root.id, cx).expect("it was found here").path)
     }
 
-    pub(super) fn show_at(&self, node: &Node, path: DrivePath) -> DriveEntry {
+    pub(super) fn show_at(&self, node: &DriveNode, path: DrivePath) -> DriveEntry {
         DriveEntry {
             entry: node.id,
             path,

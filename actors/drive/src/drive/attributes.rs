@@ -5,13 +5,13 @@ use std::str::FromStr;
 
 use entity::{Handle, Time, data};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{COMMITTED_MAX, DriveError, EntryId, RevisionId, Role, ShareKey};
 use crate::drive::blocks::check_batch;
-use crate::drive::locks::Reach;
+use crate::drive::locks::LockReach;
 use crate::drive::revisions::put_current;
 use crate::drive::state::{Cx, Drive};
-use crate::drive::tree::{Node, locate};
+use crate::drive::tree::{DriveNode, locate};
 
 /// The bits of a mode that travel. Set-user-id and its like do not.
 const PERMISSIONS: u32 = 0o777;
@@ -53,21 +53,21 @@ pub struct EntryAttributes {
 impl Handle<SetDriveAttributes> for Drive {
     fn handle(&mut self, set: SetDriveAttributes, cx: &mut Cx<'_>) -> Result<(), DriveError> {
         check_batch(set.entries.len(), COMMITTED_MAX)?;
-        let scope = Scope::open(set.share, Role::Editor, cx)?;
+        let scope = DriveScope::open(set.share, Role::Editor, cx)?;
         for EntryAttributes { entry, base, mode, modified_at } in set.entries {
             let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
             let mut node = scope.find_editable(&path, cx)?;
             if base.is_some() && base != node.entry.file.map(|it| it.revision) {
                 return Err(DriveError::Changed);
             }
-            self.check_locks(&scope, &path, Reach::Content, &[], cx)?;
+            self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
             node.set_attributes(mode, modified_at, cx)?;
         }
         Ok(())
     }
 }
 
-impl Node {
+impl DriveNode {
     /// Sets the attributes that are given.
     pub(super) fn set_attributes(
         &mut self,

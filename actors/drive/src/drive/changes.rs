@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use entity::channel::{Audience, View};
 use entity::{Answer, Channel, Offset, Operating, Stop, Stream, Time, data};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     CHANGES_MAX, ChangeCursor, DriveEntry, DriveError, DrivePath, Drives, EntryId, LISTED_MAX,
     Role, ShareKey, fold,
@@ -86,7 +86,8 @@ pub struct DriveChange {
 
 impl Answer<ListDriveChanges> for Drive {
     fn answer(&self, list: ListDriveChanges, cx: &Cx<'_>) -> Result<DriveChanges, DriveError> {
-        let (scope, limit) = (Scope::open(list.share, Role::Viewer, cx)?, page_size(list.limit)?);
+        let (scope, limit) =
+            (DriveScope::open(list.share, Role::Viewer, cx)?, page_size(list.limit)?);
         let folder = scope.find(&list.path, cx)?;
         let Location { path, placed } =
             locate(folder.id, scope.root.id, cx).expect("it was found here");

@@ -6,18 +6,18 @@
 use entity::{Answer, Handle, Id, Table, Time, data};
 use unicode_normalization::UnicodeNormalization;
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     BlockHash, DriveEntry, DriveError, DrivePath, EntryId, FileMode, Lock, PROPERTIES_BYTES_MAX,
     RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::check_batch;
-use crate::drive::locks::Reach;
+use crate::drive::locks::LockReach;
 use crate::drive::pins::{is_replaceable, pin_before};
-use crate::drive::revisions::Written;
+use crate::drive::revisions::FileWrite;
 use crate::drive::saving::{continues, reclaim_name};
 use crate::drive::state::{Cx, Drive, Entry, Renamed};
-use crate::drive::tree::{Node, child, locate};
+use crate::drive::tree::{DriveNode, child, locate};
 
 /// Most entries whose properties fit into one answer.
 pub const DESCRIBED_MAX: usize = 150;
@@ -182,7 +182,7 @@ impl Handle<DeleteGuarded> for Drive {
 impl Handle<ChangeGuarded> for Drive {
     fn handle(&mut self, it: ChangeGuarded, cx: &mut Cx<'_>) -> Result<Changed, DriveError> {
         let ChangeGuarded { share, path, expected, tokens, change } = it;
-        let scope = Scope::open(share, Role::Editor, cx)?;
+        let scope = DriveScope::open(share, Role::Editor, cx)?;
         check_case(&scope, &path, cx)?;
         if let Change::Move(to) | Change::Copy(to) = &change {
             let is_respelled = to.within(&path).is_some_and(|it| it.is_root());
@@ -199,12 +199,12 @@ impl Handle<ChangeGuarded> for Drive {
         let target =
             if let Change::Move(to) | Change::Copy(to) = &change { to } else { &path }.clone();
         let is_new = scope.root.find(&target, cx).is_none();
-        let reach = if is_new { Reach::Name } else { Reach::Content };
+        let reach = if is_new { LockReach::Name } else { LockReach::Content };
         self.check_locks(&scope, &target, reach, &tokens, cx)?;
 
         match change {
             Change::Put { content, modified_at } => {
-                let written = Written { content, modified_at, mode: None };
+                let written = FileWrite { content, modified_at, mode: None };
                 if is_new {
                     reclaim_name(&scope, &path, None, cx)?;
                     if let Some(old) = scope.root.find(&path, cx) {
@@ -218,7 +218,7 @@ impl Handle<ChangeGuarded> for Drive {
             Change::MakeFolder if !is_new => return Err(DriveError::Exists),
             Change::MakeFolder => {
                 let (folder, name) = place(&scope, &path, cx)?;
-                Node::create(folder, name, Entry::default(), cx)?;
+                DriveNode::create(folder, name, Entry::default(), cx)?;
             }
             Change::Delete => {
                 self.finish_saving(&scope, &path, cx)?;
@@ -246,7 +246,7 @@ impl Handle<ChangeGuarded> for Drive {
 impl Drive {
     fn replace(
         &mut self,
-        scope: &Scope,
+        scope: &DriveScope,
         (from, to): (&DrivePath, &DrivePath),
         tokens: &[Id],
         cx: &mut Cx<'_>,
@@ -281,7 +281,7 @@ impl Drive {
 
     fn copy(
         &mut self,
-        scope: &Scope,
+        scope: &DriveScope,
         (from, to): (&DrivePath, &DrivePath),
         tokens: &[Id],
         cx: &mut Cx<'_>,
@@ -302,10 +302,10 @@ impl Drive {
         let copy = match source.entry.file {
             Some(file) => {
                 let written =
-                    Written { content: file.content, modified_at: Some(file.modified_at), mode };
+                    FileWrite { content: file.content, modified_at: Some(file.modified_at), mode };
                 self.store(scope, (folder, name), written, cx)?
             }
-            None => Node::create(folder, name, Entry { mode, ..Entry::default() }, cx)?,
+            None => DriveNode::create(folder, name, Entry { mode, ..Entry::default() }, cx)?,
         };
         describe(copy, properties(&source, cx), cx)
     }
@@ -313,18 +313,22 @@ impl Drive {
 
 /// The folder of a path, which has to exist, and its last name.
 pub(super) fn place<'a>(
-    scope: &Scope,
+    scope: &DriveScope,
     path: &'a DrivePath,
     cx: &Cx<'_>,
 ) -> Result<(EntryId, &'a str), DriveError> {
     let (above, name) = path.split().ok_or(DriveError::Root)?;
     let folder =
-        scope.root.find(&above, cx).filter(Node::is_folder).ok_or(DriveError::NotFolder)?;
+        scope.root.find(&above, cx).filter(DriveNode::is_folder).ok_or(DriveError::NotFolder)?;
     Ok((folder.id, name))
 }
 
 /// Refuses a path of which a name is stored in another letter case. Unicode forms make no difference.
-pub(super) fn check_case(scope: &Scope, path: &DrivePath, cx: &Cx<'_>) -> Result<(), DriveError> {
+pub(super) fn check_case(
+    scope: &DriveScope,
+    path: &DrivePath,
+    cx: &Cx<'_>,
+) -> Result<(), DriveError> {
     let mut folder = scope.root.id;
     for name in path.names() {
         match child(folder, name, cx) {
@@ -337,17 +341,17 @@ pub(super) fn check_case(scope: &Scope, path: &DrivePath, cx: &Cx<'_>) -> Result
 }
 
 /// The entry that is spelled as a path is.
-fn find(scope: &Scope, path: &DrivePath, cx: &Cx<'_>) -> Option<Node> {
+fn find(scope: &DriveScope, path: &DrivePath, cx: &Cx<'_>) -> Option<DriveNode> {
     check_case(scope, path, cx).ok().and(scope.root.find(path, cx))
 }
 
-pub(super) fn properties(node: &Node, cx: &Cx<'_>) -> Vec<Property> {
+pub(super) fn properties(node: &DriveNode, cx: &Cx<'_>) -> Vec<Property> {
     let found = node.entry.has_properties.then(|| cx.get::<Properties>(&node.id)).flatten();
     found.map_or_default(|it| it.properties)
 }
 
 pub(super) fn describe(
-    mut node: Node,
+    mut node: DriveNode,
     properties: Vec<Property>,
     cx: &mut Cx<'_>,
 ) -> Result<(), DriveError> {
@@ -366,7 +370,7 @@ pub(super) fn describe(
 
 impl Answer<Inspect> for Drive {
     fn answer(&self, inspect: Inspect, cx: &Cx<'_>) -> Result<Inspected, DriveError> {
-        let scope = Scope::open(inspect.share, Role::Visitor, cx)?;
+        let scope = DriveScope::open(inspect.share, Role::Visitor, cx)?;
         let locks = self.locks(cx).into_iter().filter(|_| scope.role >= Role::Viewer);
         Ok(Inspected {
             role: scope.role,
@@ -379,7 +383,7 @@ impl Answer<Inspect> for Drive {
 impl Answer<ReadProperties> for Drive {
     fn answer(&self, read: ReadProperties, cx: &Cx<'_>) -> Result<FoundProperties, DriveError> {
         check_batch(read.entries.len(), DESCRIBED_MAX)?;
-        let root = Scope::open(read.share, Role::Visitor, cx)?.root.id;
+        let root = DriveScope::open(read.share, Role::Visitor, cx)?.root.id;
         cx.prefetch::<Properties>(read.entries.iter().copied());
         let found = read.entries.iter().filter_map(|it| cx.get::<Properties>(it));
         Ok(FoundProperties {

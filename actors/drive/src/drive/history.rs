@@ -9,7 +9,7 @@ use std::str::FromStr;
 use base::text::text;
 use entity::{Answer, Offset, Table, data};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     CHANGES_MAX, ChangeLog, DriveError, EntryId, MARKS_MAX, Role, ShareKey, Touch,
 };
@@ -90,7 +90,7 @@ impl ChangeCursor {
 impl Answer<CheckDriveHistory> for Drive {
     fn answer(&self, check: CheckDriveHistory, cx: &Cx<'_>) -> Result<DriveHistory, DriveError> {
         let CheckDriveHistory { share, cursor } = check;
-        Scope::open(share, Role::Viewer, cx)?;
+        DriveScope::open(share, Role::Viewer, cx)?;
         let before = cursor.offset.0.saturating_sub(1);
         let row = cx.get::<Marks>(&(before - before % u64::from(ROW_MARKS)));
         let is_known = cursor == ChangeCursor::default()

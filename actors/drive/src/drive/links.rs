@@ -9,7 +9,7 @@ use entity::{
     Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time, data,
 };
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     DriveError, DriveId, DrivePath, EntryId, LINKS_MAX, Role, ShareKey, open_drive,
 };
@@ -173,7 +173,7 @@ impl Operation for UnlockDriveLink {
 
 impl Handle<AddLink> for Drive {
     fn handle(&mut self, add: AddLink, cx: &mut Cx<'_>) -> Result<DriveLink, DriveError> {
-        let entry = Scope::open(None, Role::Owner, cx)?.find_below(&add.path, cx)?.id;
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find_below(&add.path, cx)?.id;
         if add.secrets.expires_at.is_some_and(|it| it <= cx.now()) {
             return Err(DriveError::Expiry);
         }
@@ -210,7 +210,7 @@ impl Handle<DeleteDriveLink> for Drive {
 
 impl Answer<ListDriveLinks> for Drive {
     fn answer(&self, list: ListDriveLinks, cx: &Cx<'_>) -> Result<DriveLinks, DriveError> {
-        let entry = Scope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
         let links = rows_of::<Links>(entry, LINKS_MAX, cx).into_iter();
         let show = |(id, row): (Id, StoredLink)| DriveLink {
             share: row.key((entry, id), cx),

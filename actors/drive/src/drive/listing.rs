@@ -3,12 +3,12 @@
 use base::page::{PageLimit, page};
 use entity::{Answer, Id, Never, data};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     ChangeCursor, DriveEntry, DriveError, DrivePath, EntryId, FindEntry, LISTED_MAX, Role, ShareKey,
 };
 use crate::drive::state::{Cx, Drive, Entries};
-use crate::drive::tree::{Node, child, children};
+use crate::drive::tree::{DriveNode, child, children};
 
 /// Bytes of paths after which a page ends early, so that it fits into an answer.
 pub(super) const PAGE_PATH_BYTES: usize = 300_000;
@@ -79,20 +79,20 @@ pub struct EntryPage {
 
 impl Answer<ReadDriveEntry> for Drive {
     fn answer(&self, read: ReadDriveEntry, cx: &Cx<'_>) -> Result<DriveEntry, DriveError> {
-        let scope = Scope::open(read.share, Role::Visitor, cx)?;
+        let scope = DriveScope::open(read.share, Role::Visitor, cx)?;
         Ok(scope.show(&scope.find(&read.path, cx)?, cx))
     }
 }
 
 impl Answer<ListDriveEntries> for Drive {
     fn answer(&self, list: ListDriveEntries, cx: &Cx<'_>) -> Result<DriveEntries, DriveError> {
-        let scope = Scope::open(list.share, Role::Visitor, cx)?;
+        let scope = DriveScope::open(list.share, Role::Visitor, cx)?;
         let folder = scope.find(&list.path, cx)?;
         if !folder.is_folder() {
             return Err(DriveError::NotFolder);
         }
         let after = list.cursor.unwrap_or_default();
-        let mut walk = Walk {
+        let mut walk = ListingWalk {
             scope: &scope,
             is_recursive: list.is_recursive,
             entries: Vec::new(),
@@ -113,21 +113,21 @@ impl Answer<ListDriveEntries> for Drive {
 }
 
 /// A page that is being filled, depth first.
-struct Walk<'a> {
-    scope: &'a Scope,
+struct ListingWalk<'a> {
+    scope: &'a DriveScope,
     is_recursive: bool,
     entries: Vec<DriveEntry>,
     left: usize,
     bytes: usize,
 }
 
-impl Walk<'_> {
+impl ListingWalk<'_> {
     /// Adds what a folder has behind the path with the names `after`.
     fn folder(&mut self, folder: EntryId, path: &DrivePath, after: &[&str], cx: &Cx<'_>) {
         let (name, below) = after.split_first().map_or(("", after), |(name, rest)| (name, rest));
         if self.is_recursive
             && !name.is_empty()
-            && let Some(node) = child(folder, name, cx).filter(Node::is_folder)
+            && let Some(node) = child(folder, name, cx).filter(DriveNode::is_folder)
         {
             self.folder(node.id, &path.child(&node.entry.name), below, cx);
         }
@@ -144,7 +144,7 @@ impl Walk<'_> {
     }
 
     /// Adds an entry of the folder at `above`, unless the page is full.
-    fn add(&mut self, node: &Node, above: &DrivePath, cx: &Cx<'_>) {
+    fn add(&mut self, node: &DriveNode, above: &DrivePath, cx: &Cx<'_>) {
         if self.left == 0 {
             return;
         }

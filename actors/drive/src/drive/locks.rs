@@ -5,13 +5,13 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use entity::{Handle, Id, Never, Table, Time, data};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     BlockHash, DriveError, DrivePath, EntryId, LOCK_OWNER_BYTES_MAX, LOCK_TTL_MAX, LOCKS_MAX,
     MEMBER_LOCKS_MAX, Role, ShareKey,
 };
 use crate::drive::guarded::{check_case, place};
-use crate::drive::revisions::Written;
+use crate::drive::revisions::FileWrite;
 use crate::drive::saving::reclaim_name;
 use crate::drive::state::{Cx, Drive, ROOT};
 use crate::drive::tree::locate;
@@ -94,7 +94,7 @@ pub struct ExpireLocks {}
 
 /// Extent of a change at a path, which decides the locks that it conflicts with.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Reach {
+pub(super) enum LockReach {
     /// The content or properties of the entry.
     Content,
     /// Also the list of its folder, and all that is below it.
@@ -108,7 +108,7 @@ impl Lock {
     }
 
     /// With its path in a scope; none if it locks nothing there.
-    pub(super) fn seen_from(self, scope: &Scope) -> Option<Self> {
+    pub(super) fn seen_from(self, scope: &DriveScope) -> Option<Self> {
         let path = self
             .path
             .within(&scope.base)
@@ -130,16 +130,16 @@ impl Drive {
     /// Refuses a change unless the caller holds the locks that it affects.
     pub(super) fn check_locks(
         &self,
-        scope: &Scope,
+        scope: &DriveScope,
         path: &DrivePath,
-        reach: Reach,
+        reach: LockReach,
         tokens: &[Id],
         cx: &Cx<'_>,
     ) -> Result<(), DriveError> {
         let (path, mut locks) = (scope.absolute(path)?, self.locks(cx));
         let folder = path.split().unwrap_or_default().0;
         let is_near = |it: &Lock| it.covers(&folder) || it.path.within(&path).is_some();
-        locks.retain(|it| it.covers(&path) || (reach == Reach::Name && is_near(it)));
+        locks.retain(|it| it.covers(&path) || (reach == LockReach::Name && is_near(it)));
         let is_held = |it: &Lock| it.user == scope.user && tokens.contains(&it.token);
         // One of the shared locks of a path is enough.
         let is_open = |it: &Lock| {
@@ -152,12 +152,12 @@ impl Drive {
     /// Checks the locks of an entry that leaves its path, and ends them.
     pub(super) fn vacate(
         &self,
-        scope: &Scope,
+        scope: &DriveScope,
         path: &DrivePath,
         tokens: &[Id],
         cx: &mut Cx<'_>,
     ) -> Result<(), DriveError> {
-        self.check_locks(scope, path, Reach::Name, tokens, cx)?;
+        self.check_locks(scope, path, LockReach::Name, tokens, cx)?;
         let path = scope.absolute(path)?;
         for lock in self.locks(cx).iter().filter(|it| it.path.within(&path).is_some()) {
             cx.remove::<Locks>(&lock.token);
@@ -176,7 +176,7 @@ impl Drive {
     }
 
     /// Saves a lock that lasts from now on.
-    fn hold(&mut self, scope: &Scope, lock: Lock, seconds: u32, cx: &mut Cx<'_>) -> Lock {
+    fn hold(&mut self, scope: &DriveScope, lock: Lock, seconds: u32, cx: &mut Cx<'_>) -> Lock {
         let until = cx.now() + Duration::from_secs(seconds.into()).min(LOCK_TTL_MAX);
         let lock = Lock { until, ..lock };
         self.locked_until = self.locked_until.max(until);
@@ -187,7 +187,7 @@ impl Drive {
 
     fn find_lock(
         &self,
-        scope: &Scope,
+        scope: &DriveScope,
         path: &DrivePath,
         token: Id,
         cx: &Cx<'_>,
@@ -202,7 +202,7 @@ impl Drive {
 impl Handle<LockPath> for Drive {
     fn handle(&mut self, it: LockPath, cx: &mut Cx<'_>) -> Result<Lock, DriveError> {
         let LockPath { share, path, is_deep, is_shared, owner, seconds, tokens } = it;
-        let scope = Scope::open(share, Role::Editor, cx)?;
+        let scope = DriveScope::open(share, Role::Editor, cx)?;
         check_case(&scope, &path, cx)?;
         let (token, user, until) = (cx.id(), scope.user, cx.now());
         let lock =
@@ -221,9 +221,9 @@ impl Handle<LockPath> for Drive {
         }
 
         if scope.root.find(&path, cx).is_none() {
-            self.check_locks(&scope, &path, Reach::Name, &tokens, cx)?;
+            self.check_locks(&scope, &path, LockReach::Name, &tokens, cx)?;
             reclaim_name(&scope, &path, None, cx)?;
-            self.store(&scope, place(&scope, &path, cx)?, Written::of(BlockHash::empty()), cx)?;
+            self.store(&scope, place(&scope, &path, cx)?, FileWrite::of(BlockHash::empty()), cx)?;
         }
         Ok(self.hold(&scope, lock, seconds, cx))
     }
@@ -231,7 +231,7 @@ impl Handle<LockPath> for Drive {
 
 impl Handle<RefreshLock> for Drive {
     fn handle(&mut self, it: RefreshLock, cx: &mut Cx<'_>) -> Result<Lock, DriveError> {
-        let scope = Scope::open(it.share, Role::Editor, cx)?;
+        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
         let lock = self.find_lock(&scope, &it.path, it.token, cx)?;
         Ok(self.hold(&scope, lock, it.seconds, cx))
     }
@@ -239,7 +239,7 @@ impl Handle<RefreshLock> for Drive {
 
 impl Handle<Unlock> for Drive {
     fn handle(&mut self, it: Unlock, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        let scope = Scope::open(it.share, Role::Editor, cx)?;
+        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
         let lock = self.find_lock(&scope, &it.path, it.token, cx)?;
         cx.remove::<Locks>(&lock.token);
         Ok(())

@@ -8,17 +8,17 @@ use entity::{Answer, Handle, Id, Table, data};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use social::notifications::api::{InboxId, Notice, Notify};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     BlockHash, COMMITTED_MAX, ChangeLog, DriveError, DrivePath, EntryId, LINKS_MAX, MEMBERS_MAX,
     Revision, RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::{check_batch, refer};
 use crate::drive::links::link_keys;
-use crate::drive::locks::Reach;
+use crate::drive::locks::LockReach;
 use crate::drive::sharing::{Member, Members};
 use crate::drive::state::{Cx, Drive, ROOT};
-use crate::drive::tree::{Node, locate, rows_of};
+use crate::drive::tree::{DriveNode, locate, rows_of};
 
 /// Most pins of a file.
 const PINS_MAX: usize = LINKS_MAX + MEMBERS_MAX;
@@ -101,11 +101,11 @@ pub struct DeleteDrivePin {
 impl Handle<PinDriveFiles> for Drive {
     fn handle(&mut self, it: PinDriveFiles, cx: &mut Cx<'_>) -> Result<(), DriveError> {
         check_batch(it.entries.len(), COMMITTED_MAX)?;
-        let scope = Scope::open(it.share, Role::Editor, cx)?;
+        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
         for entry in it.entries {
             let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
             let node = scope.find_editable(&path, cx)?;
-            self.check_locks(&scope, &path, Reach::Content, &[], cx)?;
+            self.check_locks(&scope, &path, LockReach::Content, &[], cx)?;
             node.entry.file.ok_or(DriveError::NotFile)?;
             cx.put::<Replaced>(&entry, &());
         }
@@ -115,7 +115,7 @@ impl Handle<PinDriveFiles> for Drive {
 
 impl Handle<DeleteDrivePin> for Drive {
     fn handle(&mut self, it: DeleteDrivePin, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        let node = Scope::open(None, Role::Owner, cx)?.find(&it.path, cx)?;
+        let node = DriveScope::open(None, Role::Owner, cx)?.find(&it.path, cx)?;
         let (key, current) = ((node.id, it.pin), node.entry.file.ok_or(DriveError::NotFile)?);
         if cx.get::<Pins>(&key).is_none() {
             return Ok(());
@@ -136,7 +136,7 @@ impl Handle<DeleteDrivePin> for Drive {
 
 impl Answer<ListDrivePins> for Drive {
     fn answer(&self, list: ListDrivePins, cx: &Cx<'_>) -> Result<DrivePins, DriveError> {
-        let entry = Scope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
         let links = link_keys(entry, cx);
         let show = |(pin, file)| {
             let share = links.get(&pin).copied();
@@ -163,19 +163,19 @@ impl Drive {
         cx.remove::<Pins>(&(entry, holder));
         self.release(file.content, cx);
         if rows_of::<Pins>(entry, PINS_MAX, cx).iter().all(|it| it.1.revision != file.revision) {
-            cx.send(&InboxId(cx.key().0), &notice(entry, file.revision).withdrawn());
+            cx.send(&InboxId(cx.key().0), &pinned_notice(entry, file.revision).withdrawn());
         }
     }
 }
 
 /// Whether another file may become the next revision of this one. Pins begin with release 5.
-pub(super) fn is_replaceable(node: &Node, cx: &Cx<'_>) -> bool {
+pub(super) fn is_replaceable(node: &DriveNode, cx: &Cx<'_>) -> bool {
     !node.entry.is_shared || cx.release().is_finalized()
 }
 
 /// Pins the links and members of a file that is about to get the content of another one.
 pub(super) fn pin_before(
-    node: &Node,
+    node: &DriveNode,
     content: BlockHash,
     cx: &mut Cx<'_>,
 ) -> Result<(), DriveError> {
@@ -184,7 +184,7 @@ pub(super) fn pin_before(
 }
 
 /// Pins the links and members of a file that is about to get other content, if [`PinDriveFiles`] has announced that.
-pub(super) fn pin_if_announced(node: &Node, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+pub(super) fn pin_if_announced(node: &DriveNode, cx: &mut Cx<'_>) -> Result<(), DriveError> {
     if cx.get::<Replaced>(&node.id).is_none() {
         return Ok(());
     }
@@ -200,7 +200,7 @@ fn take_announcement(entry: EntryId, cx: &mut Cx<'_>) {
     }
 }
 
-fn pin(node: &Node, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+fn pin(node: &DriveNode, cx: &mut Cx<'_>) -> Result<(), DriveError> {
     let file = node.entry.file.ok_or(DriveError::NotFile)?;
     take_announcement(node.id, cx);
     if !node.entry.is_shared {
@@ -221,14 +221,14 @@ fn pin(node: &Node, cx: &mut Cx<'_>) -> Result<(), DriveError> {
     if !holders.is_empty() {
         let link = locate(node.id, ROOT, cx).map(|it| page_of(&it.path));
         let excerpt = node.entry.name.clone();
-        let notice = Notice { excerpt, link, ..notice(node.id, file.revision) };
+        let notice = Notice { excerpt, link, ..pinned_notice(node.id, file.revision) };
         cx.send(&InboxId(cx.key().0), &Notify { notice });
     }
     Ok(())
 }
 
 /// What the owner is told, without name and link.
-fn notice(entry: EntryId, revision: RevisionId) -> Notice {
+fn pinned_notice(entry: EntryId, revision: RevisionId) -> Notice {
     Notice::new("drive_pin", format!("{entry}.{revision}"))
 }
 

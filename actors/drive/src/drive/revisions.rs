@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use entity::{Answer, Handle, Id, Never, Offset, Table, Time, Upgrade, data};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     BlockHash, ChangeLog, DriveEntry, DriveError, DriveId, DrivePath, EntryId, FileMode,
     HISTORY_KEPT, REVISIONS_KEPT, REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::refer;
-use crate::drive::locks::Reach;
+use crate::drive::locks::LockReach;
 use crate::drive::pins::pin_if_announced;
 use crate::drive::state::{Cx, Drive, Entry};
-use crate::drive::tree::{Node, child, locate, rows_of};
+use crate::drive::tree::{DriveNode, child, locate, rows_of};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -99,14 +99,14 @@ pub struct ThinRevisions {
 
 /// New content and attributes of a file.
 #[derive(Clone, Copy)]
-pub(super) struct Written {
+pub(super) struct FileWrite {
     pub(super) content: BlockHash,
     pub(super) modified_at: Option<Time>,
     /// None keeps the mode.
     pub(super) mode: Option<FileMode>,
 }
 
-impl Written {
+impl FileWrite {
     pub(super) fn of(content: BlockHash) -> Self {
         Self { content, modified_at: None, mode: None }
     }
@@ -116,11 +116,11 @@ impl Drive {
     /// Makes content the current revision of a name in a folder.
     pub(super) fn store(
         &mut self,
-        scope: &Scope,
+        scope: &DriveScope,
         (folder, name): (EntryId, &str),
-        written: Written,
+        written: FileWrite,
         cx: &mut Cx<'_>,
-    ) -> Result<Node, DriveError> {
+    ) -> Result<DriveNode, DriveError> {
         match child(folder, name, cx) {
             Some(node) => self.overwrite(scope, node, written, cx),
             None => create_file((folder, name), revise(scope, written, cx)?, written.mode, cx),
@@ -130,11 +130,11 @@ impl Drive {
     /// Makes content the current revision of a file.
     pub(super) fn overwrite(
         &mut self,
-        scope: &Scope,
-        mut node: Node,
-        written: Written,
+        scope: &DriveScope,
+        mut node: DriveNode,
+        written: FileWrite,
         cx: &mut Cx<'_>,
-    ) -> Result<Node, DriveError> {
+    ) -> Result<DriveNode, DriveError> {
         if node.entry.file.ok_or(DriveError::NotFile)?.content == written.content {
             node.set_attributes(written.mode, written.modified_at, cx)?;
             return Ok(node);
@@ -145,7 +145,12 @@ impl Drive {
     }
 
     /// Makes a revision the current one of a file. Its content has a reference already.
-    pub(super) fn promote(&mut self, mut node: Node, file: Revision, cx: &mut Cx<'_>) -> Node {
+    pub(super) fn promote(
+        &mut self,
+        mut node: DriveNode,
+        file: Revision,
+        cx: &mut Cx<'_>,
+    ) -> DriveNode {
         let current = node.entry.file.expect("it is a file");
         let is_first = rows_of::<Revisions>(node.id, 2, cx).len() == 1;
         put_current(node.id, file, cx);
@@ -188,9 +193,9 @@ pub(super) fn create_file(
     file: Revision,
     mode: Option<FileMode>,
     cx: &mut Cx<'_>,
-) -> Result<Node, DriveError> {
+) -> Result<DriveNode, DriveError> {
     let entry = Entry { file: Some(file), mode, ..Entry::default() };
-    let node = Node::create(folder, name, entry, cx)?;
+    let node = DriveNode::create(folder, name, entry, cx)?;
     put_current(node.id, file, cx);
     Ok(node)
 }
@@ -201,7 +206,11 @@ pub(super) fn put_current(entry: EntryId, file: Revision, cx: &mut Cx<'_>) {
 
 /// The revisions that a caller may read, the current one first. Others than the owner get only what they could have read
 /// when it was current: it was replaced after they had joined, and after the file had come to its place in the share.
-fn readable(scope: &Scope, node: &Node, cx: &Cx<'_>) -> Result<Vec<Revision>, DriveError> {
+fn readable(
+    scope: &DriveScope,
+    node: &DriveNode,
+    cx: &Cx<'_>,
+) -> Result<Vec<Revision>, DriveError> {
     let current = node.entry.file.ok_or(DriveError::NotFile)?;
     let placed = locate(node.id, scope.root.id, cx).expect("it was found here").placed;
     let is_readable = |it: &StoredRevision| {
@@ -214,8 +223,8 @@ fn readable(scope: &Scope, node: &Node, cx: &Cx<'_>) -> Result<Vec<Revision>, Dr
 }
 
 fn find_readable(
-    scope: &Scope,
-    node: &Node,
+    scope: &DriveScope,
+    node: &DriveNode,
     revision: RevisionId,
     cx: &Cx<'_>,
 ) -> Result<Revision, DriveError> {
@@ -224,8 +233,8 @@ fn find_readable(
 }
 
 fn revise(
-    scope: &Scope,
-    Written { content, modified_at, .. }: Written,
+    scope: &DriveScope,
+    FileWrite { content, modified_at, .. }: FileWrite,
     cx: &mut Cx<'_>,
 ) -> Result<Revision, DriveError> {
     let (size, created_at) = (refer(content, cx)?, cx.now());
@@ -263,26 +272,26 @@ impl Handle<RestoreDriveRevision> for Drive {
         it: RestoreDriveRevision,
         cx: &mut Cx<'_>,
     ) -> Result<DriveEntry, DriveError> {
-        let scope = Scope::open(it.share, Role::Editor, cx)?;
+        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
         let node = scope.find_editable(&it.path, cx)?;
         let earlier = find_readable(&scope, &node, it.revision, cx)?;
-        self.check_locks(&scope, &it.path, Reach::Content, &[], cx)?;
+        self.check_locks(&scope, &it.path, LockReach::Content, &[], cx)?;
 
-        let node = self.overwrite(&scope, node, Written::of(earlier.content), cx)?;
+        let node = self.overwrite(&scope, node, FileWrite::of(earlier.content), cx)?;
         Ok(scope.show(&node, cx))
     }
 }
 
 impl Answer<ListDriveRevisions> for Drive {
     fn answer(&self, list: ListDriveRevisions, cx: &Cx<'_>) -> Result<DriveRevisions, DriveError> {
-        let scope = Scope::open(list.share, Role::Viewer, cx)?;
+        let scope = DriveScope::open(list.share, Role::Viewer, cx)?;
         Ok(DriveRevisions { items: readable(&scope, &scope.find(&list.path, cx)?, cx)? })
     }
 }
 
 impl Answer<FindRevision> for Drive {
     fn answer(&self, find: FindRevision, cx: &Cx<'_>) -> Result<DriveEntry, DriveError> {
-        let scope = Scope::open(find.share, Role::Visitor, cx)?;
+        let scope = DriveScope::open(find.share, Role::Visitor, cx)?;
         let mut node = scope.find(&find.path, cx)?;
         let current = node.entry.file.ok_or(DriveError::NotFile)?.revision;
         if let Some(revision) = find.revision.filter(|it| *it != current) {

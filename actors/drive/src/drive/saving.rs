@@ -5,21 +5,21 @@
 
 use std::time::Duration;
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{DriveError, DrivePath, FileMode};
 use crate::drive::blocks::refer;
 use crate::drive::guarded::{describe, place, properties};
-use crate::drive::locks::Reach;
+use crate::drive::locks::LockReach;
 use crate::drive::pins::{is_replaceable, pin_before};
 use crate::drive::revisions::create_file;
 use crate::drive::state::{Cx, Drive};
-use crate::drive::tree::{Node, child};
+use crate::drive::tree::{DriveNode, child};
 
 /// Longest time between two steps of a save.
 const SAVING_MAX: Duration = Duration::from_mins(1);
 
 /// Whether a file becomes the next revision of the file that it is moved over.
-pub(super) fn continues(source: &Node, target: &Node, cx: &Cx<'_>) -> bool {
+pub(super) fn continues(source: &DriveNode, target: &DriveNode, cx: &Cx<'_>) -> bool {
     !source.is_folder()
         && !target.is_folder()
         && !source.entry.is_shared
@@ -30,7 +30,7 @@ pub(super) fn continues(source: &Node, target: &Node, cx: &Cx<'_>) -> bool {
 /// Vim, Emacs and others rename a file to a backup, and write a new one, or move it there `from` another path. Before that
 /// the file gets its name back, and a copy becomes the backup.
 pub(super) fn reclaim_name(
-    scope: &Scope,
+    scope: &DriveScope,
     path: &DrivePath,
     from: Option<&DrivePath>,
     cx: &mut Cx<'_>,
@@ -60,12 +60,12 @@ impl Drive {
     /// deletion the two change places, so that the revisions and links stay with the name.
     pub(super) fn finish_saving(
         &mut self,
-        scope: &Scope,
+        scope: &DriveScope,
         backup: &DrivePath,
         cx: &mut Cx<'_>,
     ) -> Result<(), DriveError> {
         let (mut old, (folder, _)) = (scope.find_below(backup, cx)?, place(scope, backup, cx)?);
-        let is_new = |it: &Node| it.id > old.id;
+        let is_new = |it: &DriveNode| it.id > old.id;
         let new = former_name(&old, cx).and_then(|it| child(folder, it, cx)).filter(is_new);
         let Some((file, mut new)) = new.and_then(|it| Some((it.entry.file?, it))) else {
             return Ok(());
@@ -74,7 +74,7 @@ impl Drive {
         let path = backup.split().unwrap_or_default().0.child(&name);
         // Content and `ETag` stay as they are, so the caller's own locks are no obstacle.
         let tokens: Vec<_> = self.locks(cx).iter().map(|it| it.token).collect();
-        let is_open = self.check_locks(scope, &path, Reach::Content, &tokens, cx).is_ok();
+        let is_open = self.check_locks(scope, &path, LockReach::Content, &tokens, cx).is_ok();
         if new.entry.is_shared
             || !is_replaceable(&old, cx)
             || !is_open
@@ -96,7 +96,7 @@ impl Drive {
 }
 
 /// The name that a file had a moment ago.
-fn former_name<'a>(file: &'a Node, cx: &Cx<'_>) -> Option<&'a str> {
+fn former_name<'a>(file: &'a DriveNode, cx: &Cx<'_>) -> Option<&'a str> {
     file.entry.renamed.as_ref().filter(|it| cx.now().since(it.at) < SAVING_MAX).map(|it| &*it.from)
 }
 

@@ -6,12 +6,12 @@
 use entity::search::{Document, Readers, Related};
 use entity::{Answer, Gather, Handle, Never, Table, data};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX, Role, ShareKey};
 use crate::drive::sharing::{Members, Shares};
 use crate::drive::state::{Cx, Drive, Entry};
 use crate::drive::trash::STEP_ENTRIES;
-use crate::drive::tree::{Node, children, locate, rows_of};
+use crate::drive::tree::{DriveNode, children, locate, rows_of};
 
 /// Has a row once [`LabelShares`] has run.
 pub(super) enum Labelled {}
@@ -88,10 +88,10 @@ pub(super) fn document(
 
 impl Answer<FindEntry> for Drive {
     fn answer(&self, find: FindEntry, cx: &Cx<'_>) -> Result<FoundEntry, DriveError> {
-        let node = Node::get(find.entry, cx).ok_or(DriveError::Unknown)?;
+        let node = DriveNode::get(find.entry, cx).ok_or(DriveError::Unknown)?;
         let shares = node.entry.shares.iter().map(|it| Some(ShareKey::of(cx.key().0, *it)));
         let found = [None].into_iter().chain(shares).find_map(|share| {
-            let scope = Scope::open(share, Role::Viewer, cx).ok()?;
+            let scope = DriveScope::open(share, Role::Viewer, cx).ok()?;
             let path = locate(node.id, scope.root.id, cx)?.path;
             let node = if path.is_root() { &scope.root } else { &node };
             Some(FoundEntry { entry: scope.show_at(node, path), share })
@@ -127,7 +127,7 @@ impl Handle<LabelEntries> for Drive {
         let LabelEntries { entry, after } = label;
         let nodes = match after {
             Some(after) => children(entry, &after, STEP_ENTRIES, cx),
-            None => Node::get(entry, cx).into_iter().collect(),
+            None => DriveNode::get(entry, cx).into_iter().collect(),
         };
         if let Some(last) = nodes.get(STEP_ENTRIES - 1) {
             cx.wake_at(cx.now(), &LabelEntries { entry, after: Some(last.entry.name.clone()) });
@@ -139,7 +139,7 @@ impl Handle<LabelEntries> for Drive {
     }
 }
 
-impl Node {
+impl DriveNode {
     /// The labels that it should have: those of its folder, and its own id if it has members.
     pub(super) fn labels(&self, cx: &Cx<'_>) -> Vec<EntryId> {
         let Some(folder) = self.entry.parent else { return Vec::new() };

@@ -9,13 +9,13 @@ use entity::{
 use social::blocks::api::{BlockedError, check_blocked, hidden};
 use social::notifications::api::{InboxId, Notice, Notify};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     ChangeLog, DriveError, DriveId, DrivePath, EntryId, LINKS_MAX, MEMBERS_MAX, Role, ShareKey,
 };
 use crate::drive::links::Links;
 use crate::drive::state::{Cx, Drive};
-use crate::drive::tree::{Node, rows_of};
+use crate::drive::tree::{DriveNode, rows_of};
 
 /// The members of each shared folder.
 pub(super) enum Members {}
@@ -231,7 +231,7 @@ impl Operation for ListDriveShares {
 impl Handle<ShareDriveFolder> for Drive {
     fn handle(&mut self, share: ShareDriveFolder, cx: &mut Cx<'_>) -> Result<(), DriveError> {
         let (ShareDriveFolder { path, user, role }, owner) = (share, cx.key().0);
-        let node = Scope::open(None, Role::Owner, cx)?.find_below(&path, cx)?;
+        let node = DriveScope::open(None, Role::Owner, cx)?.find_below(&path, cx)?;
         let before = cx.get::<Members>(&(node.id, user.0));
         let is_full =
             before.is_none() && rows_of::<Members>(node.id, MEMBERS_MAX, cx).len() == MEMBERS_MAX;
@@ -256,7 +256,7 @@ impl Handle<ShareDriveFolder> for Drive {
 
 impl Handle<UnshareDriveFolder> for Drive {
     fn handle(&mut self, it: UnshareDriveFolder, cx: &mut Cx<'_>) -> Result<(), DriveError> {
-        let entry = Scope::open(None, Role::Owner, cx)?.find(&it.path, cx)?.id;
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&it.path, cx)?.id;
         let Ok(()) = self.handle(ForgetMember { entry, user: it.user }, cx);
         Ok(())
     }
@@ -290,7 +290,7 @@ impl Handle<NoteShare> for Drive {
 
 impl Answer<ListDriveMembers> for Drive {
     fn answer(&self, list: ListDriveMembers, cx: &Cx<'_>) -> Result<DriveMembers, DriveError> {
-        let entry = Scope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
+        let entry = DriveScope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
         let members = rows_of::<Members>(entry, MEMBERS_MAX, cx).into_iter();
         let members = members.map(|(user, it)| DriveMember { user: UserId(user), role: it.role });
         Ok(DriveMembers { items: members.collect() })
@@ -315,7 +315,7 @@ impl Answer<ReadShare> for Drive {
         ReadShare { share }: ReadShare,
         cx: &Cx<'_>,
     ) -> Result<SharedFolder, DriveError> {
-        let Scope { root, role, .. } = Scope::open(Some(share), Role::Viewer, cx)?;
+        let DriveScope { root, role, .. } = DriveScope::open(Some(share), Role::Viewer, cx)?;
         let is_file = !root.is_folder();
         Ok(SharedFolder { share, owner: share.owner, name: root.entry.name, role, is_file })
     }
@@ -323,7 +323,7 @@ impl Answer<ReadShare> for Drive {
 
 /// Notes in an entry whether it has members or links.
 pub(super) fn mark_shared(entry: EntryId, cx: &mut Cx<'_>) {
-    let Some(mut node) = Node::get(entry, cx) else { return };
+    let Some(mut node) = DriveNode::get(entry, cx) else { return };
     let was_shared = node.entry.is_shared;
     node.entry.is_shared =
         rows_of::<Members>(entry, 1, cx).len() + rows_of::<Links>(entry, 1, cx).len() > 0;

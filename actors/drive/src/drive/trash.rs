@@ -7,7 +7,7 @@ use base::page::{PageLimit, page};
 use entity::transaction::Order;
 use entity::{Answer, Handle, Id, Never, Offset, Table, Time, data};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     ChangeCursor, ChangeLog, DEPTH_MAX, DriveEntry, DriveError, DrivePath, EntryId, FileMode,
     HISTORY_KEPT, ListDriveChanges, REVISIONS_MAX, RevisionId, Role, ShareKey, fold,
@@ -15,11 +15,11 @@ use crate::drive::api::{
 use crate::drive::blocks::STEP_BYTES;
 use crate::drive::changes::Touch;
 use crate::drive::guarded::Properties;
-use crate::drive::locks::Reach;
+use crate::drive::locks::LockReach;
 use crate::drive::revisions::Revisions;
 use crate::drive::sharing::unshare;
 use crate::drive::state::{Cx, Drive, Entries, Names, ROOT};
-use crate::drive::tree::{Location, Node, child, children, locate, rows_of};
+use crate::drive::tree::{DriveNode, Location, child, children, locate, rows_of};
 use crate::drive::writing::free_copy;
 
 /// Most entries that one command of a walk takes. Each may be a folder, which needs a wake-up.
@@ -128,7 +128,7 @@ pub struct Purge {
 impl Handle<DeleteDriveEntry> for Drive {
     fn handle(&mut self, delete: DeleteDriveEntry, cx: &mut Cx<'_>) -> Result<(), DriveError> {
         let DeleteDriveEntry { share, path, base, since } = delete;
-        let scope = Scope::open(share, Role::Editor, cx)?;
+        let scope = DriveScope::open(share, Role::Editor, cx)?;
         let file = scope.find_below(&path, cx)?.entry.file;
         let has_changed = |cursor| {
             let found = self
@@ -147,7 +147,7 @@ impl Handle<DeleteDriveEntry> for Drive {
 impl Drive {
     pub(super) fn delete(
         &mut self,
-        scope: &Scope,
+        scope: &DriveScope,
         path: &DrivePath,
         tokens: &[Id],
         cx: &mut Cx<'_>,
@@ -165,7 +165,7 @@ impl Drive {
     }
 
     /// Removes an entry that no folder has any more.
-    fn purge(&mut self, Node { id, entry }: &Node, cx: &mut Cx<'_>) {
+    fn purge(&mut self, DriveNode { id, entry }: &DriveNode, cx: &mut Cx<'_>) {
         cx.remove::<Entries>(id);
         if entry.has_properties {
             cx.remove::<Properties>(id);
@@ -186,10 +186,10 @@ impl Drive {
 
 impl Handle<RestoreDriveTrash> for Drive {
     fn handle(&mut self, it: RestoreDriveTrash, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
-        let scope = Scope::open(None, Role::Owner, cx)?;
+        let scope = DriveScope::open(None, Role::Owner, cx)?;
         let TrashItem { entry, path, .. } =
             cx.get::<Trash>(&it.item).ok_or(DriveError::TrashUnknown)?;
-        let mut node = Node::get(entry, cx).expect("the trash keeps its entries");
+        let mut node = DriveNode::get(entry, cx).expect("the trash keeps its entries");
         let own = own_folder(&node, &path, cx);
         if own.as_ref().is_none_or(|it| it.placed > node.entry.placed) {
             // The mode of a folder on its old path may have been all that kept it private.
@@ -205,7 +205,7 @@ impl Handle<RestoreDriveTrash> for Drive {
         if child(folder, &node.entry.name, cx).is_some() {
             path = free_copy(folder, &path, |_| false, cx)?;
         }
-        self.check_locks(&scope, &path, Reach::Name, &[], cx)?;
+        self.check_locks(&scope, &path, LockReach::Name, &[], cx)?;
 
         cx.remove::<Trash>(&it.item);
         node.attach(folder, path.names().next_back().expect("it is not the root"), cx)?;
@@ -214,10 +214,11 @@ impl Handle<RestoreDriveTrash> for Drive {
 }
 
 /// The folder that had an item, if the change log still names it, and it was neither deleted nor moved below a shared one.
-fn own_folder(item: &Node, path: &DrivePath, cx: &Cx<'_>) -> Option<Location> {
+fn own_folder(item: &DriveNode, path: &DrivePath, cx: &Cx<'_>) -> Option<Location> {
     let deleted = item.entry.placed;
     let (_, touch) = cx.read::<ChangeLog>(deleted, 1).pop().filter(|it| it.0 == deleted)?;
-    let upwards = successors(Node::get(touch.folder, cx), |it| Node::get(it.entry.parent?, cx));
+    let upwards =
+        successors(DriveNode::get(touch.folder, cx), |it| DriveNode::get(it.entry.parent?, cx));
     let later = LazyCell::new(|| cx.read::<ChangeLog>(Offset(deleted.0 + 1), TRACED_MAX));
     let had_item =
         |id| former_path(id, deleted, &later, cx).is_some_and(|it| path.within(&it).is_some());
@@ -251,8 +252,8 @@ fn former_path(
 }
 
 /// The place beside a shared folder that has come onto the path of an item since its deletion, and must not show it.
-fn beside_later_share(item: &Node, path: &DrivePath, cx: &Cx<'_>) -> Option<DrivePath> {
-    let (mut folder, mut above, mut is_later) = (Node::root(), DrivePath::default(), false);
+fn beside_later_share(item: &DriveNode, path: &DrivePath, cx: &Cx<'_>) -> Option<DrivePath> {
+    let (mut folder, mut above, mut is_later) = (DriveNode::root(), DrivePath::default(), false);
     for name in path.names() {
         folder = child(folder.id, name, cx)?;
         is_later |= folder.entry.placed > item.entry.placed;
@@ -268,7 +269,7 @@ impl Handle<PurgeDriveTrash> for Drive {
     fn handle(&mut self, purge: PurgeDriveTrash, cx: &mut Cx<'_>) -> Result<(), Never> {
         if let Some(item) = cx.get::<Trash>(&purge.item) {
             cx.remove::<Trash>(&purge.item);
-            self.purge(&Node::get(item.entry, cx).expect("the trash keeps its entries"), cx);
+            self.purge(&DriveNode::get(item.entry, cx).expect("the trash keeps its entries"), cx);
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use crate::drive::state::{Cx, Entries, Entry, Names, ROOT};
 
 /// An entry with its id.
 #[derive(Clone, Debug)]
-pub(super) struct Node {
+pub(super) struct DriveNode {
     pub(super) id: EntryId,
     pub(super) entry: Entry,
 }
@@ -22,7 +22,7 @@ pub(super) struct Location {
     pub(super) placed: Offset,
 }
 
-impl Node {
+impl DriveNode {
     pub(super) fn root() -> Self {
         Self { id: ROOT, entry: Entry::default() }
     }
@@ -132,17 +132,17 @@ impl Node {
     }
 }
 
-pub(super) fn child(folder: EntryId, name: &str, cx: &Cx<'_>) -> Option<Node> {
-    Node::get(cx.get::<Names>(&(folder, fold(name)))?, cx)
+pub(super) fn child(folder: EntryId, name: &str, cx: &Cx<'_>) -> Option<DriveNode> {
+    DriveNode::get(cx.get::<Names>(&(folder, fold(name)))?, cx)
 }
 
 /// The entries of a folder in the order of their folded names, behind a name.
-pub(super) fn children(folder: EntryId, after: &str, limit: usize, cx: &Cx<'_>) -> Vec<Node> {
+pub(super) fn children(folder: EntryId, after: &str, limit: usize, cx: &Cx<'_>) -> Vec<DriveNode> {
     let from = (folder, format!("{}\0", fold(after)));
     let to = (EntryId(Id(folder.0.0.saturating_add(1))), String::new());
     let rows = cx.scan_range::<Names>((&from, &to), Order::Up, limit);
     cx.prefetch::<Entries>(rows.iter().map(|it| it.1));
-    rows.into_iter().map(|(_, id)| Node::get(id, cx).expect("a name has its entry")).collect()
+    rows.into_iter().map(|(_, id)| DriveNode::get(id, cx).expect("a name has its entry")).collect()
 }
 
 /// The rows that a table has for one entry, by the id behind that of the entry.

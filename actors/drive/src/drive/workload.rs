@@ -25,7 +25,9 @@ use crate::drive::api::{
     DriveId, DrivePath, EmptyDriveTrash, EntryId, HISTORY_KEPT, ListDriveChanges, ListDriveEntries,
     LocateContent, MoveDriveEntry, NewFile, content_of,
 };
-use crate::drive::reconcile::{Action, Base, Excluded, Item, Side, Step, Tree, apply, key, take};
+use crate::drive::reconcile::{
+    Base, Excluded, Item, Side, SyncAction, SyncStep, Tree, apply, key, take,
+};
 
 const OWNER: DriveId = DriveId(UserId(Id(31_000_000)));
 
@@ -39,7 +41,7 @@ const PASSES_MAX: u32 = 60;
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let device = |_| Device { edits: chance.magnitude(1..=40), ..Device::default() };
     let mut devices: Vec<_> = (0..3).map(device).collect();
-    let mut world = World::default();
+    let mut world = SharedDriveModel::default();
     // A file may be refused for any time, while its blocks are on their way. A folder has to be stored.
     devices[0].put(&DrivePath::default().child("first"), None, &mut world);
     devices[0].add_customers(&mut world, chance);
@@ -49,12 +51,12 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 #[derive(Debug)]
 struct Syncing {
     devices: Vec<Device>,
-    world: World,
+    world: SharedDriveModel,
 }
 
 /// State of the model that all simulated devices share.
 #[derive(Debug, Default)]
-struct World {
+struct SharedDriveModel {
     ids: u128,
     /// The blocks of each content.
     blocks: BTreeMap<BlockHash, Vec<BlockHash>>,
@@ -96,7 +98,7 @@ enum Task {
     PullLost(ChangeCursor),
     /// A call whose outcome does not matter to the device.
     Send(Call),
-    Act(Action, Call),
+    Act(SyncAction, Call),
 }
 
 fn item(entry: DriveEntry) -> Item {
@@ -108,7 +110,7 @@ fn contents(tree: &Tree) -> Vec<(&str, Option<BlockHash>)> {
     tree.values().map(|it| (it.path.as_str(), it.content)).collect()
 }
 
-impl World {
+impl SharedDriveModel {
     fn id(&mut self) -> Id {
         self.ids += 1;
         Id(IDS_FROM + self.ids)
@@ -156,11 +158,15 @@ impl World {
 }
 
 impl Device {
-    fn act_locally(&mut self, Action { path, step, .. }: &Action, world: &mut World) {
+    fn act_locally(
+        &mut self,
+        SyncAction { path, step, .. }: &SyncAction,
+        world: &mut SharedDriveModel,
+    ) {
         match step {
-            Step::MakeFolder | Step::Write(_) => {
+            SyncStep::MakeFolder | SyncStep::Write(_) => {
                 // Between moves the drive may have something else at the path of a new folder.
-                let is_file = *step != Step::MakeFolder;
+                let is_file = *step != SyncStep::MakeFolder;
                 let theirs =
                     self.remote.get(&key(path)).filter(|it| it.is_file() == is_file).cloned();
                 self.put(path, theirs.as_ref().and_then(|it| it.content), world);
@@ -168,16 +174,16 @@ impl Device {
                     self.base.accept(&self.local[&key(path)], &theirs);
                 }
             }
-            Step::Delete => {
+            SyncStep::Delete => {
                 take(&mut self.local, &key(path));
                 self.base.forget(path);
             }
-            Step::Move(to) => self.relocate(path, to, world),
-            Step::Adjust(_) => unreachable!("devices have no modes and times"),
+            SyncStep::Move(to) => self.relocate(path, to, world),
+            SyncStep::Adjust(_) => unreachable!("devices have no modes and times"),
         }
     }
 
-    fn plan(&mut self, world: &mut World, chance: &mut Rng) {
+    fn plan(&mut self, world: &mut SharedDriveModel, chance: &mut Rng) {
         if std::mem::take(&mut self.is_lost) {
             self.base.rebase(&self.remote);
         }
@@ -197,10 +203,10 @@ impl Device {
                 }
                 // The next plan knows the new folder.
                 _ if folder.is_none() && !above.is_root() => continue,
-                Step::MakeFolder => {
+                SyncStep::MakeFolder => {
                     Call::command(&OWNER, &CreateDriveFolder { share, path, mode: None, folder })
                 }
-                Step::Write(_) => {
+                SyncStep::Write(_) => {
                     let content = self.local[&key(&path)].content.expect("it is a file");
                     self.tasks.extend(world.upload(content, chance));
                     let files = vec![NewFile {
@@ -213,18 +219,18 @@ impl Device {
                     }];
                     Call::command(&OWNER, &CommitDriveFiles { files })
                 }
-                Step::Delete => {
+                SyncStep::Delete => {
                     let since = self.cursor.filter(|_| base.is_none());
                     Call::command(&OWNER, &DeleteDriveEntry { share, path, base, since })
                 }
-                Step::Move(to) => {
+                SyncStep::Move(to) => {
                     let entry = theirs.and_then(|it| it.id).map(EntryId);
                     Call::command(
                         &OWNER,
                         &MoveDriveEntry { share, from: path, to: to.clone(), entry, folder },
                     )
                 }
-                Step::Adjust(_) => unreachable!("devices have no modes and times"),
+                SyncStep::Adjust(_) => unreachable!("devices have no modes and times"),
             };
             self.tasks.push_back(Task::Act(action, call));
         }
@@ -232,7 +238,10 @@ impl Device {
 
     /// Takes in the reply to a task.
     fn learn(&mut self, task: Task, done: &Done) {
-        if matches!(task, Task::Act(Action { step: Step::Write(_) | Step::MakeFolder, .. }, _)) {
+        if matches!(
+            task,
+            Task::Act(SyncAction { step: SyncStep::Write(_) | SyncStep::MakeFolder, .. }, _)
+        ) {
             self.outdated = self.cursor;
         }
         match task {
@@ -260,8 +269,8 @@ impl Device {
                     (Some(page.next), !page.has_more && self.tasks.is_empty());
             }
             Task::Send(_) | Task::PullLost(_) => {}
-            Task::Act(Action { path, step, .. }, _) => match step {
-                Step::Write(_) => {
+            Task::Act(SyncAction { path, step, .. }, _) => match step {
+                SyncStep::Write(_) => {
                     let file = done.reply::<Committed>().expect("it is a reply").files.remove(0);
                     let own = self.local[&key(&path)].clone();
                     // A device that is killed here has the conflicted copy twice.
@@ -270,8 +279,8 @@ impl Device {
                         self.base.agree(&own, &Item { id, revision, ..own.clone() });
                     }
                 }
-                Step::Delete => self.base.forget(&path),
-                Step::MakeFolder | Step::Move(_) | Step::Adjust(_) => {}
+                SyncStep::Delete => self.base.forget(&path),
+                SyncStep::MakeFolder | SyncStep::Move(_) | SyncStep::Adjust(_) => {}
             },
         }
     }

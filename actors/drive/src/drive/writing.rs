@@ -2,19 +2,19 @@
 
 use entity::{Handle, Id, Time, data};
 
-use crate::drive::access::Scope;
+use crate::drive::access::DriveScope;
 use crate::drive::api::{
     BlockHash, COMMITTED_MAX, ChangeCursor, DriveEntry, DriveError, DrivePath, EntryId, FileMode,
     RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::check_batch;
-use crate::drive::locks::Reach;
+use crate::drive::locks::LockReach;
 use crate::drive::old_layouts::{
     CommitDriveFilesV1, CommittedV1, CreateDriveFolderV1, MoveDriveEntryV1, PutFileV1,
 };
-use crate::drive::revisions::Written;
+use crate::drive::revisions::FileWrite;
 use crate::drive::state::{Cx, Drive};
-use crate::drive::tree::{Node, child};
+use crate::drive::tree::{DriveNode, child};
 
 /// Most conflicted copies of one name on one day.
 const COPIES_MAX: u32 = 1_000;
@@ -108,9 +108,9 @@ impl Handle<CommitDriveFiles> for Drive {
         cx: &mut Cx<'_>,
     ) -> Result<Committed, DriveError> {
         check_batch(commit.files.len(), COMMITTED_MAX)?;
-        let (scope, mut files) = (Scope::open(None, Role::Owner, cx)?, Vec::new());
+        let (scope, mut files) = (DriveScope::open(None, Role::Owner, cx)?, Vec::new());
         for file in &commit.files {
-            let (Node { id, entry }, is_copy) = self.write(&scope, file, cx)?;
+            let (DriveNode { id, entry }, is_copy) = self.write(&scope, file, cx)?;
             let revision = entry.file.expect("a file was written").revision;
             files.push(CommittedFile {
                 entry: id,
@@ -124,7 +124,7 @@ impl Handle<CommitDriveFiles> for Drive {
 
 impl Handle<PutFile> for Drive {
     fn handle(&mut self, put: PutFile, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
-        let scope = Scope::open(put.share, Role::Editor, cx)?;
+        let scope = DriveScope::open(put.share, Role::Editor, cx)?;
         let (node, _) = self.write(&scope, &put.file, cx)?;
         Ok(scope.show(&node, cx))
     }
@@ -136,11 +136,11 @@ impl Handle<CreateDriveFolder> for Drive {
         create: CreateDriveFolder,
         cx: &mut Cx<'_>,
     ) -> Result<DriveEntry, DriveError> {
-        let scope = Scope::open(create.share, Role::Editor, cx)?;
+        let scope = DriveScope::open(create.share, Role::Editor, cx)?;
         check_folder(&scope, &create.path, create.folder, cx)?;
         let is_new = scope.root.find(&create.path, cx).is_none();
         if is_new {
-            self.check_locks(&scope, &create.path, Reach::Name, &[], cx)?;
+            self.check_locks(&scope, &create.path, LockReach::Name, &[], cx)?;
         }
         let mut folder = scope.root.make_folders(&create.path, cx)?;
         folder.set_attributes(create.mode.filter(|_| is_new), None, cx)?;
@@ -150,7 +150,7 @@ impl Handle<CreateDriveFolder> for Drive {
 
 impl Handle<MoveDriveEntry> for Drive {
     fn handle(&mut self, it: MoveDriveEntry, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
-        let scope = Scope::open(it.share, Role::Editor, cx)?;
+        let scope = DriveScope::open(it.share, Role::Editor, cx)?;
         check_folder(&scope, &it.to, it.folder, cx)?;
         if it.entry.is_some_and(|entry| scope.find(&it.from, cx).is_ok_and(|node| node.id != entry))
         {
@@ -165,20 +165,21 @@ impl Drive {
     /// Writes a file, and says whether it has become a conflicted copy.
     fn write(
         &mut self,
-        scope: &Scope,
+        scope: &DriveScope,
         file: &NewFile,
         cx: &mut Cx<'_>,
-    ) -> Result<(Node, bool), DriveError> {
+    ) -> Result<(DriveNode, bool), DriveError> {
         let parent = check_folder(scope, &file.path, file.folder, cx)?;
         let found = match file.path.names().next_back() {
             Some(name) => parent.and_then(|it| child(it, name, cx)),
             None => Some(scope.root.clone()),
         };
-        let reach = if found.is_some() { Reach::Content } else { Reach::Name };
+        let reach = if found.is_some() { LockReach::Content } else { LockReach::Name };
         self.check_locks(scope, &file.path, reach, &[], cx)?;
 
-        let has_content = |it: &Node| it.entry.file.is_some_and(|it| it.content == file.content);
-        let is_base = |it: &Node| {
+        let has_content =
+            |it: &DriveNode| it.entry.file.is_some_and(|it| it.content == file.content);
+        let is_base = |it: &DriveNode| {
             it.entry
                 .file
                 .is_some_and(|it| Some(it.revision) == file.base || probe::mutant!(LastWriterWins))
@@ -186,7 +187,7 @@ impl Drive {
         // A writer who has not seen the file does not open it to others, nor its conflicted copy.
         let unseen = found.as_ref().filter(|it| !it.is_folder() && !is_base(it));
         let mode = FileMode::stricter([file.mode, unseen.and_then(|it| it.entry.mode)]);
-        let written = Written { content: file.content, modified_at: file.modified_at, mode };
+        let written = FileWrite { content: file.content, modified_at: file.modified_at, mode };
         let other = match found {
             Some(it) if is_base(&it) || has_content(&it) => {
                 return Ok((self.overwrite(scope, it, written, cx)?, false));
@@ -212,11 +213,11 @@ impl Drive {
     /// Moves an entry to a free path, or gives it another spelling of its name.
     pub(super) fn relocate(
         &mut self,
-        scope: &Scope,
+        scope: &DriveScope,
         (from, to): (&DrivePath, &DrivePath),
         tokens: &[Id],
         cx: &mut Cx<'_>,
-    ) -> Result<Node, DriveError> {
+    ) -> Result<DriveNode, DriveError> {
         let mut node = scope.find_below(from, cx)?;
         let (above, name) = to.split().ok_or(DriveError::Root)?;
         if above.within(from).is_some() {
@@ -225,7 +226,7 @@ impl Drive {
         if scope.root.find(to, cx).is_some_and(|it| it.id != node.id) {
             return Err(DriveError::Exists);
         }
-        self.check_locks(scope, to, Reach::Name, tokens, cx)?;
+        self.check_locks(scope, to, LockReach::Name, tokens, cx)?;
         self.vacate(scope, from, tokens, cx)?;
 
         let folder = scope.root.make_folders(&above, cx)?;
@@ -237,13 +238,13 @@ impl Drive {
 
 /// The folder of a path, if it exists. Refuses unless that is the expected one.
 fn check_folder(
-    scope: &Scope,
+    scope: &DriveScope,
     path: &DrivePath,
     expected: Option<EntryId>,
     cx: &Cx<'_>,
 ) -> Result<Option<EntryId>, DriveError> {
     let parent = path.split().and_then(|it| scope.root.find(&it.0, cx));
-    let parent = parent.filter(Node::is_folder).map(|it| it.id);
+    let parent = parent.filter(DriveNode::is_folder).map(|it| it.id);
     if expected.is_some() && expected != parent { Err(DriveError::Changed) } else { Ok(parent) }
 }
 
@@ -251,7 +252,7 @@ fn check_folder(
 pub(super) fn free_copy(
     folder: EntryId,
     path: &DrivePath,
-    fits: impl Fn(&Node) -> bool,
+    fits: impl Fn(&DriveNode) -> bool,
     cx: &Cx<'_>,
 ) -> Result<DrivePath, DriveError> {
     for number in 1..=COPIES_MAX {

@@ -4,8 +4,8 @@
 use std::marker::PhantomData;
 
 use base::accounts::api::{
-    Applicant, Close, Credentials, Digest, FindOwner, HandleName, LABEL_CHARS_MAX, Password,
-    PasswordHash, Register, RegisterError, RegistrationMode, ReleaseHandle, UserId,
+    Close, Credentials, Digest, FindOwner, HandleName, LABEL_CHARS_MAX, Password, PasswordHash,
+    Register, RegisterError, RegistrationMode, ReleaseHandle, UserId, ValidatedRegistration,
 };
 use base::outcome::partly_done;
 use base::sagas::api::Saga;
@@ -83,7 +83,7 @@ impl<O: RegistrationMode> Operation for Registration<O> {
         }
         let identity = ticket.issued.shown.identity;
         if restores_tickets(cx)? {
-            let link = |applicant: &Applicant, saga| link(&ticket, applicant, saga);
+            let link = |applicant: &ValidatedRegistration, saga| link(&ticket, applicant, saga);
             let result = register(note.password(cx)?).run_with(&link, cx);
             if result.as_ref().err() == Some(&RegisterError::HandleTaken.into()) {
                 // The step that was refused may be that of the ticket.
@@ -112,7 +112,7 @@ fn unlinked_ticket(cookies: Option<&str>, cx: &mut Operating<'_>) -> Result<Tick
 }
 
 /// Links the identity of a ticket to an account before it opens. The ticket comes last: from then on the identity is taken.
-fn link(ticket: &Ticket, applicant: &Applicant, saga: Saga) -> Saga {
+fn link(ticket: &Ticket, applicant: &ValidatedRegistration, saga: Saga) -> Saga {
     let (user, IssueTicket { digest, shown }) = (applicant.user, ticket.issued.clone());
     let (owner, identity) = (IdentityOwnerId(user), shown.identity);
     let generated = NoteGeneratedPassword(applicant.open.password_hash.clone());

@@ -59,7 +59,7 @@ pub struct RemovePayloads {
 
 impl Handle<ErasePayloads> for WebhookLog {
     fn handle(&mut self, erase: ErasePayloads, cx: &mut Cx<'_>) -> Result<ErasedPayloads, Never> {
-        let (rows, next) = page(erase.from, cx);
+        let (rows, next) = deliveries_from(erase.from, cx);
         for (delivery, body) in rows {
             if erase.erasure.covers(&delivery.event, &body) {
                 self.remove(delivery.id, delivery.state, cx);
@@ -71,7 +71,7 @@ impl Handle<ErasePayloads> for WebhookLog {
 
 impl Answer<ListPayloadSources> for WebhookLog {
     fn answer(&self, list: ListPayloadSources, cx: &Cx<'_>) -> Result<PayloadSourcesPage, Never> {
-        let (rows, next) = page(list.from, cx);
+        let (rows, next) = deliveries_from(list.from, cx);
         let items = rows.into_iter().map(|(it, body)| PayloadSources {
             delivery: it.id,
             event: it.event,
@@ -96,7 +96,7 @@ impl Handle<RemovePayloads> for WebhookLog {
 }
 
 /// Some deliveries with their payloads, and the id of the next one.
-fn page(from: Id, cx: &Cx<'_>) -> (Vec<(WebhookDelivery, String)>, Option<Id>) {
+fn deliveries_from(from: Id, cx: &Cx<'_>) -> (Vec<(WebhookDelivery, String)>, Option<Id>) {
     let rows = cx.scan::<Deliveries>(&from, BATCH_MAX + 1);
     let next = rows.get(BATCH_MAX).map(|it| it.0);
     // Both tables have the same keys.

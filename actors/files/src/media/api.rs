@@ -14,7 +14,7 @@ pub use crate::media::refusals::{
 };
 pub use crate::media::retention::{ExpireRetention, RetainFiles, RetainedFiles};
 pub use crate::media::sign_picture::{PictureAddress, SignPicture};
-pub use crate::media::size::{NoSize, Size, Stored, is_picture_key};
+pub use crate::media::size::{FileObject, NoSize, Size, is_picture_key};
 pub use crate::media::take_down::{InspectFile, InspectedFile, RestoreFile, TakeDownFile};
 pub use crate::media::uses::{
     AttachFiles, DetachFiles, FileAudience, FileUse, FileUses, ReadUses, USES_MAX, attach_files,

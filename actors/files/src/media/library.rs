@@ -11,9 +11,9 @@ use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 use crate::media::api::{
     AddFile, AddFileError, AnySize, CONTENT_TYPE_BYTES_MAX, CheckUpload, DESCRIPTION_CHARS_MAX,
     DeleteAllFiles, DeleteFile, DescribeFile, DescribeFileError, FILE_BYTES_MAX, FILES_MAX,
-    FileAdded, FileDeleted, FileId, FileList, FileReady, FileRefused, FileState, FileView,
-    FindFileError, Libraries, LibraryId, ListFiles, LocateFile, Located, MediaJob, NAME_CHARS_MAX,
-    NoteProcessed, Outcome, Picture, REASON_BYTES_MAX, ReadFile, Size, Stored, Task,
+    FileAdded, FileDeleted, FileId, FileList, FileObject, FileReady, FileRefused, FileState,
+    FileView, FindFileError, Libraries, LibraryId, ListFiles, LocateFile, Located, MediaJob,
+    NAME_CHARS_MAX, NoteProcessed, Outcome, Picture, REASON_BYTES_MAX, ReadFile, Size, Task,
     UnknownFileError, VideoUploaded, WAITING_MAX, queue,
 };
 use crate::media::retention::{
@@ -248,14 +248,14 @@ impl Answer<LocateFile> for Library {
         let StoredFile { name, content_type, picture, .. } = stored;
         let (object, content_type) = match (&picture, size) {
             (Some(picture), AnySize::Named(size)) => {
-                let object = Stored::of_picture(picture, size, takes_webp);
-                (object, picture_type(matches!(object, Stored::Webp(_))))
+                let object = FileObject::of_picture(picture, size, takes_webp);
+                (object, picture_type(matches!(object, FileObject::Webp(_))))
             }
             (Some(picture), AnySize::Custom(size)) => {
-                let source = Stored::of_picture(picture, size.source(picture), takes_webp);
+                let source = FileObject::of_picture(picture, size.source(picture), takes_webp);
                 (source, picture_type(takes_webp))
             }
-            (None, AnySize::Named(Size::Original)) => (Stored::Upload, content_type),
+            (None, AnySize::Named(Size::Original)) => (FileObject::Upload, content_type),
             (None, _) => return Err(FindFileError::NoPicture),
         };
         Ok(Located { key: object.key(file), content_type, name, picture })

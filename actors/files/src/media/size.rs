@@ -94,7 +94,7 @@ impl FromStr for Size {
 
 /// An object that belongs to a file.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Stored {
+pub enum FileObject {
     /// The file as it was uploaded. Older pictures lack it.
     Upload,
     /// A picture in a size, as JPEG.
@@ -103,7 +103,7 @@ pub enum Stored {
     Webp(Size),
 }
 
-impl Stored {
+impl FileObject {
     /// Every object that a file may have.
     pub fn all() -> impl Iterator<Item = Self> {
         let pictures = Size::ALL.into_iter().flat_map(|it| [Self::Jpeg(it), Self::Webp(it)]);

@@ -35,7 +35,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 
 /// A client's request in flight for a file.
 #[derive(Clone, Copy, Debug)]
-enum Doing {
+enum MediaClientAction {
     Adding,
     Processing,
     Deleting,
@@ -43,7 +43,7 @@ enum Doing {
 
 /// Expected state of a file.
 #[derive(Clone, Copy, Debug)]
-struct Known {
+struct FileModel {
     owner: LibraryId,
     added: Fate,
     processed: Option<Fate>,
@@ -54,17 +54,17 @@ struct Known {
 struct Uploading {
     clients: usize,
     users: u64,
-    pending: PendingOperations<(FileId, Doing)>,
-    files: BTreeMap<FileId, Known>,
+    pending: PendingOperations<(FileId, MediaClientAction)>,
+    files: BTreeMap<FileId, FileModel>,
 }
 
 impl Uploading {
     fn add(&mut self, client: usize, chance: &mut Rng) -> Call {
         let owner = LibraryId(UserId(Id(USERS_FROM + u128::from(chance.below(self.users)))));
         let file = FileId(Id(2 * USERS_FROM + self.files.len() as u128));
-        let known = Known { owner, added: Fate::Unknown, processed: None, deleted: None };
+        let known = FileModel { owner, added: Fate::Unknown, processed: None, deleted: None };
         self.files.insert(file, known);
-        self.pending.begin(client, (file, Doing::Adding));
+        self.pending.begin(client, (file, MediaClientAction::Adding));
         let (name, content_type) = ("a.txt".to_owned(), "text/plain".to_owned());
         Call::command(&owner, &AddFile { file, name, content_type, bytes: 7 })
     }
@@ -88,11 +88,11 @@ impl Workload for Uploading {
         let (file, owner) = (**file, known.owner);
         Some(if chance.hits(Odds(300_000)) {
             known.deleted = Some(Fate::Unknown);
-            self.pending.begin(client, (file, Doing::Deleting));
+            self.pending.begin(client, (file, MediaClientAction::Deleting));
             Call::command(&owner, &DeleteFile { file })
         } else {
             known.processed = Some(Fate::Unknown);
-            self.pending.begin(client, (file, Doing::Processing));
+            self.pending.begin(client, (file, MediaClientAction::Processing));
             let outcome = Outcome::Ready(None);
             Call::command(&owner, &NoteProcessed { file, outcome })
         })
@@ -104,9 +104,9 @@ impl Workload for Uploading {
         holds(fate != Fate::Refused, || format!("{file} is refused: {doing:?}"))?;
         let known = self.files.get_mut(&file).expect("it was added before");
         match doing {
-            Doing::Adding => known.added = fate,
-            Doing::Processing => known.processed = Some(fate),
-            Doing::Deleting => known.deleted = Some(fate),
+            MediaClientAction::Adding => known.added = fate,
+            MediaClientAction::Processing => known.processed = Some(fate),
+            MediaClientAction::Deleting => known.deleted = Some(fate),
         }
         Ok(())
     }
@@ -139,7 +139,7 @@ impl Uploading {
     }
 }
 
-fn check_state(file: &FileView, known: &Known) -> Result<(), String> {
+fn check_state(file: &FileView, known: &FileModel) -> Result<(), String> {
     let is_right = match known.processed {
         Some(Fate::Done) => file.state == FileState::Ready,
         Some(Fate::Unknown) => true,

@@ -8,7 +8,7 @@ use crate::objects::api::{
 use crate::objects::buckets::find_bucket;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{ObjectKey, Objects};
-use crate::objects::versions::{Found, find_version};
+use crate::objects::versions::{ResolvedVersion, find_version};
 
 /// Deletes an object or a version, if it is still the one that was read.
 #[data]
@@ -39,7 +39,7 @@ impl Handle<DeleteIfUnchanged> for Storage {
         let DeleteIfUnchanged { bucket, object, read } = delete;
         let bucket = find_bucket(&bucket, cx).ok_or(DeleteIfError::UnknownBucket)?;
         let key = ObjectKey { bucket: bucket.number, key: object.key.clone() };
-        let found = find_version(&key, object.version, cx).and_then(Found::into_object);
+        let found = find_version(&key, object.version, cx).and_then(ResolvedVersion::into_object);
         if found.is_none_or(|it| it.version != read) {
             return Err(DeleteIfError::Changed);
         }

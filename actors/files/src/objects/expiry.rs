@@ -20,7 +20,7 @@ use crate::objects::versions::earlier;
 pub(super) const PERIOD: Duration = Duration::from_hours(1);
 
 /// Most objects or versions looked at by one command.
-const PAGE: usize = 250;
+const EXPIRY_PAGE: usize = 250;
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -109,10 +109,12 @@ impl Storage {
         cx: &mut Cx<'_>,
     ) -> Option<String> {
         let from = ObjectKey { bucket: bucket.number, key: from };
-        let mut rows = cx.scan::<Objects>(&from, PAGE);
+        let mut rows = cx.scan::<Objects>(&from, EXPIRY_PAGE);
         rows.retain(|(key, _)| key.bucket == bucket.number);
-        let last =
-            rows.last().filter(|_| rows.len() == PAGE).map(|(key, _)| format!("{}\0", key.key));
+        let last = rows
+            .last()
+            .filter(|_| rows.len() == EXPIRY_PAGE)
+            .map(|(key, _)| format!("{}\0", key.key));
         for (key, object) in rows {
             let is_over = |it: &LifecycleRule| {
                 it.filter.selects(&key.key, Some(&object)) && it.is_over(object.modified_at, cx)
@@ -170,7 +172,8 @@ impl Handle<ExpireVersions> for Storage {
                 Some(it) => VersionKey::behind(object(&it.key), it.version),
                 None => VersionKey::first(object("")),
             };
-            (rows, rules) = (cx.scan::<Versions>(&from, PAGE), enabled_rules(&name, &bucket, cx));
+            (rows, rules) =
+                (cx.scan::<Versions>(&from, EXPIRY_PAGE), enabled_rules(&name, &bucket, cx));
             rows.retain(|(key, _)| key.object.bucket == bucket.number);
         }
 
@@ -191,7 +194,7 @@ impl Handle<ExpireVersions> for Storage {
                 noncurrent: later.map_or(0, |(_, noncurrent)| noncurrent.saturating_add(1)),
             });
         }
-        if rows.len() == PAGE {
+        if rows.len() == EXPIRY_PAGE {
             cx.wake_at(cx.now(), &ExpireVersions { bucket: name, after });
         } else {
             cx.wake_at(cx.now(), &Expire::behind(&name));

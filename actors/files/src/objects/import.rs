@@ -20,7 +20,7 @@ use crate::objects::tables::{
 };
 
 /// Most objects, and most versions, that one command removes.
-const PAGE: usize = 100;
+const REMOVAL_PAGE: usize = 100;
 
 /// Imports under way.
 pub enum Imports {}
@@ -208,14 +208,14 @@ impl Storage {
 
     /// Removes a page of objects and one of versions, and returns the key from which more may be left.
     fn remove_imported(&mut self, from: ObjectKey, cx: &mut Cx<'_>) -> Option<String> {
-        let (bucket, mut objects) = (from.bucket, cx.scan::<Objects>(&from, PAGE));
+        let (bucket, mut objects) = (from.bucket, cx.scan::<Objects>(&from, REMOVAL_PAGE));
         objects.retain(|(key, _)| key.bucket == bucket);
         for (key, object) in &objects {
             cx.remove::<Objects>(key);
             self.objects -= 1;
             self.release(object.content, cx);
         }
-        let mut versions = cx.scan::<Versions>(&VersionKey::first(from), PAGE);
+        let mut versions = cx.scan::<Versions>(&VersionKey::first(from), REMOVAL_PAGE);
         versions.retain(|(key, _)| key.object.bucket == bucket);
         for (key, version) in &versions {
             self.remove_version(key, version, cx);

@@ -53,7 +53,7 @@ pub fn folder<'a>(key: &'a str, list: &ListObjects) -> Option<&'a str> {
 }
 
 /// A page as it fills.
-struct Page {
+struct ObjectPageBuilder {
     list: ObjectList,
     left: usize,
     bytes: usize,
@@ -61,7 +61,7 @@ struct Page {
     last: Option<String>,
 }
 
-impl Page {
+impl ObjectPageBuilder {
     fn is_full(&self) -> bool {
         self.left == 0 || self.bytes >= PAGE_BYTES_MAX
     }
@@ -78,7 +78,7 @@ impl Answer<ListObjects> for Storage {
         let bucket = find_bucket(&list.bucket, view).ok_or(BucketError::Unknown)?;
         let empty = ObjectList { objects: Vec::new(), folders: Vec::new(), next: None };
         let left = list.limit.clamp(1, LISTED_MAX) as usize;
-        let mut page = Page { list: empty, left, bytes: 0, last: None };
+        let mut page = ObjectPageBuilder { list: empty, left, bytes: 0, last: None };
         let mut from = Some(first_key(bucket.number, &list.prefix, list.after.as_deref()));
         // What comes behind a folder is not in it.
         let listed = list.after.as_deref().filter(|it| it.starts_with(&list.prefix));
@@ -100,7 +100,7 @@ impl Answer<ListObjects> for Storage {
 
 /// Reads some rows, and yields where to go on.
 fn fill(
-    page: &mut Page,
+    page: &mut ObjectPageBuilder,
     list: &ListObjects,
     from: &ObjectKey,
     view: &Context<'_, Storage>,

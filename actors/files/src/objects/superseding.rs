@@ -11,7 +11,7 @@ use crate::objects::api::{Condition, DeleteObjects, DeletedKey, ObjectPut, PutOb
 use crate::objects::buckets::find_bucket;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{ObjectKey, Objects};
-use crate::objects::versions::Found;
+use crate::objects::versions::ResolvedVersion;
 
 /// The bucket in which superseded objects wait for their deletion.
 const BUCKET: &str = ".superseded";
@@ -65,9 +65,9 @@ impl Handle<SupersedeObject> for Storage {
 }
 
 /// Finds an object that was superseded and is still kept.
-pub(super) fn find_superseded(key: &ObjectKey, cx: &Cx<'_>) -> Option<Found> {
+pub(super) fn find_superseded(key: &ObjectKey, cx: &Cx<'_>) -> Option<ResolvedVersion> {
     let bucket = find_bucket(BUCKET, cx)?.number;
-    cx.get::<Objects>(&ObjectKey { bucket, key: waiting_key(key) }).map(Found::Present)
+    cx.get::<Objects>(&ObjectKey { bucket, key: waiting_key(key) }).map(ResolvedVersion::Present)
 }
 
 /// A digest, because a prefix could make the key too long.

@@ -9,7 +9,7 @@ use crate::objects::buckets::find_bucket;
 use crate::objects::listing::first_key;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{ObjectKey, Objects, Version, VersionKey, Versions};
-use crate::objects::versions::{Found, find_version};
+use crate::objects::versions::{ResolvedVersion, find_version};
 
 /// Most versions in one answer: it has to hold them with the longest keys.
 const PAGE_MAX: u32 = 750;
@@ -65,8 +65,10 @@ impl PageVersions {
         match name {
             VersionName::Id(id) => VersionKey::behind(object, id),
             VersionName::Null => match find_version(&object, Some(name), view) {
-                Some(Found::Present(it)) => VersionKey::behind(object, it.version),
-                Some(Found::Earlier { key, .. }) => VersionKey::behind(object, key.version()),
+                Some(ResolvedVersion::Present(it)) => VersionKey::behind(object, it.version),
+                Some(ResolvedVersion::Earlier { key, .. }) => {
+                    VersionKey::behind(object, key.version())
+                }
                 // It was deleted, and its place with it. To repeat a version is better than to leave one out.
                 None => VersionKey::first(object),
             },
@@ -77,7 +79,7 @@ impl PageVersions {
 /// Whether a row of [`Versions`] is the delete marker that stands for its object.
 pub(super) fn is_latest_marker(marker: &VersionKey, view: &Cx<'_>) -> bool {
     let latest = find_version(&marker.object, None, view);
-    matches!(latest, Some(Found::Earlier { key, .. }) if key == *marker)
+    matches!(latest, Some(ResolvedVersion::Earlier { key, .. }) if key == *marker)
 }
 
 fn listed(key: VersionKey, version: &Version, is_latest: bool) -> ListedVersion {

@@ -14,14 +14,14 @@ use crate::objects::tables::{Bucket, ObjectKey, Objects, Version, VersionKey, Ve
 const SCANNED: [usize; 2] = [16, 1_000];
 
 /// A version that was found.
-pub(super) enum Found {
+pub(super) enum ResolvedVersion {
     /// It is what a client gets that names none.
     Present(Object),
     /// It is an earlier one, or a delete marker.
     Earlier { key: VersionKey, version: Version },
 }
 
-impl Found {
+impl ResolvedVersion {
     /// The object, if it is one.
     pub(super) fn into_object(self) -> Option<Object> {
         match self {
@@ -71,11 +71,11 @@ pub(super) fn find_version(
     key: &ObjectKey,
     name: Option<VersionName>,
     cx: &Cx<'_>,
-) -> Option<Found> {
+) -> Option<ResolvedVersion> {
     let present = cx.get::<Objects>(key);
     let is_wanted = |it: &Object| name.is_none_or(|name| it.version_name() == name);
     if let Some(object) = present.filter(is_wanted) {
-        return Some(Found::Present(object));
+        return Some(ResolvedVersion::Present(object));
     }
     let found = match name {
         None => earlier(key, 1, cx).pop(),
@@ -85,7 +85,7 @@ pub(super) fn find_version(
         }
         Some(VersionName::Null) => find_null(key, cx),
     };
-    found.map(|(key, version)| Found::Earlier { key, version })
+    found.map(|(key, version)| ResolvedVersion::Earlier { key, version })
 }
 
 fn find_null(key: &ObjectKey, cx: &Cx<'_>) -> Option<(VersionKey, Version)> {
@@ -173,12 +173,12 @@ impl Storage {
         let mut marker = None;
         match find_version(key, Some(name), cx) {
             None => return DeletedObject { marker },
-            Some(Found::Present(object)) => {
+            Some(ResolvedVersion::Present(object)) => {
                 cx.remove::<Objects>(key);
                 self.objects -= 1;
                 self.release(object.content, cx);
             }
-            Some(Found::Earlier { key, version }) => {
+            Some(ResolvedVersion::Earlier { key, version }) => {
                 self.remove_version(&key, &version, cx);
                 marker = (!matches!(version, Version::Object(_))).then_some(name);
             }

@@ -58,7 +58,7 @@ enum Doing {
 
 /// Expected state of a key.
 #[derive(Clone, Debug, Default)]
-struct Known {
+struct ObjectModel {
     /// Changes whose clients have learned nothing yet, or never.
     unsettled: bool,
     under_way: u32,
@@ -73,7 +73,7 @@ struct Storing {
     pending: PendingOperations<Doing>,
     /// The content of every blob that was written.
     written: BTreeMap<BlobId, u64>,
-    objects: BTreeMap<u64, Known>,
+    objects: BTreeMap<u64, ObjectModel>,
     upload: Option<Streaming>,
     uploads: u128,
 }
@@ -250,7 +250,7 @@ impl Storing {
     fn check_key(
         &self,
         key: u64,
-        known: &Known,
+        known: &ObjectModel,
         view: &mut View<'_>,
     ) -> Result<Option<BlobId>, String> {
         let found =

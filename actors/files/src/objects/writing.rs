@@ -13,7 +13,7 @@ use crate::objects::kinds::BlobKind;
 use crate::objects::storage::{Cx, OverQuota, Storage};
 use crate::objects::superseding::find_superseded;
 use crate::objects::tables::{Bucket, Inline, ObjectKey, Objects, Version, Versions};
-use crate::objects::versions::{Found, archive, drop_null, find_version};
+use crate::objects::versions::{ResolvedVersion, archive, drop_null, find_version};
 
 /// Whether a key can name an object.
 pub(super) fn is_key(key: &str) -> bool {
@@ -134,8 +134,9 @@ impl Handle<CopyObject> for Storage {
         let source = find_bucket(&from.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
         let source = ObjectKey { bucket: source.number, key: from.key };
         let superseded = || find_superseded(&source, cx).filter(|_| version.is_none());
-        let found =
-            find_version(&source, version, cx).or_else(superseded).and_then(Found::into_object);
+        let found = find_version(&source, version, cx)
+            .or_else(superseded)
+            .and_then(ResolvedVersion::into_object);
         let object = found.ok_or(CopyObjectError::Unknown)?;
         if etag.is_some_and(|it| it != object.etag) {
             return Err(CopyObjectError::Changed);
@@ -168,11 +169,11 @@ impl Handle<TagObject> for Storage {
             return Err(ReadObjectError::Tags);
         }
         match find_version(&key, version, cx).ok_or(ReadObjectError::Unknown)? {
-            Found::Present(object) => cx.put::<Objects>(&key, &Object { tags, ..object }),
-            Found::Earlier { key, version: Version::Object(object) } => {
+            ResolvedVersion::Present(object) => cx.put::<Objects>(&key, &Object { tags, ..object }),
+            ResolvedVersion::Earlier { key, version: Version::Object(object) } => {
                 cx.put::<Versions>(&key, &Version::Object(Object { tags, ..object }));
             }
-            Found::Earlier { .. } => {
+            ResolvedVersion::Earlier { .. } => {
                 return Err(ReadObjectError::IsMarker);
             }
         }

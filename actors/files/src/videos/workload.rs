@@ -38,7 +38,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 
 /// A client's request in flight.
 #[derive(Clone, Debug)]
-enum Doing {
+enum VideoClientAction {
     Starting(VideoId),
     Deleting(VideoId),
     Taking(PartitionId),
@@ -58,7 +58,7 @@ struct Held {
 
 /// Expected state of a video.
 #[derive(Clone, Debug)]
-struct Known {
+struct VideoModel {
     started: Fate,
     deleted: Option<Fate>,
     /// What was reported of each task, and perhaps has counted.
@@ -73,30 +73,30 @@ struct Transcoding {
     videos_max: usize,
     /// Partitions that may have jobs.
     promising: BTreeSet<PartitionId>,
-    pending: PendingOperations<Doing>,
+    pending: PendingOperations<VideoClientAction>,
     held: BTreeMap<usize, Vec<Held>>,
-    videos: BTreeMap<VideoId, Known>,
+    videos: BTreeMap<VideoId, VideoModel>,
 }
 
 impl Transcoding {
     fn start(&mut self, client: usize) -> Call {
         let video = VideoId(FileId(Id(OWNER.0.0 + 1 + self.videos.len() as u128)));
         let (reported, counted) = Default::default();
-        let known = Known { started: Fate::Unknown, deleted: None, reported, counted };
+        let known = VideoModel { started: Fate::Unknown, deleted: None, reported, counted };
         self.videos.insert(video, known);
-        self.pending.begin(client, Doing::Starting(video));
+        self.pending.begin(client, VideoClientAction::Starting(video));
         Call::command(&video, &StartVideo { owner: OWNER })
     }
 
     fn delete(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         // One whose start may still take effect would be there again.
-        let is_there = |it: &Known| it.started == Fate::Done && it.deleted.is_none();
+        let is_there = |it: &VideoModel| it.started == Fate::Done && it.deleted.is_none();
         let there = self.videos.iter_mut().filter(|(_, it)| is_there(it));
         let mut there: Vec<_> = there.collect();
         let at = usize::try_from(chance.below(there.len() as u64 + 1)).expect("a few");
         let (video, known) = there.get_mut(at)?;
         known.deleted = Some(Fate::Unknown);
-        self.pending.begin(client, Doing::Deleting(**video));
+        self.pending.begin(client, VideoClientAction::Deleting(**video));
         Some(Call::command(*video, &DeleteVideo {}))
     }
 
@@ -106,7 +106,7 @@ impl Transcoding {
         }
         let partitions: Vec<PartitionId> = self.promising.iter().cloned().collect();
         let partition = chance.pick(&partitions).clone();
-        self.pending.begin(client, Doing::Taking(partition.clone()));
+        self.pending.begin(client, VideoClientAction::Taking(partition.clone()));
         let take = Take { limit: 3, lease_seconds: Some(2), worker: None, is_group_whole: false };
         Call::command(&partition, &take)
     }
@@ -125,7 +125,7 @@ impl Transcoding {
             }
             Work::Task(task) if fate < 3 => Some(self.report(client, held.job.video, task, chance)),
             Work::Task(_) | Work::Delete => {
-                self.pending.begin(client, Doing::Finishing);
+                self.pending.begin(client, VideoClientAction::Finishing);
                 let (lease, ending) = (held.lease, Ending::Done);
                 let jobs = vec![FinishedJob { lease, ending, checkpoint: None }];
                 Some(Call::command(&held.partition, &Finish { jobs }))
@@ -138,7 +138,7 @@ impl Transcoding {
         let has_failed = chance.hits(Odds(30_000));
         known.reported.insert((task, has_failed));
         let is_deleted = known.deleted == Some(Fate::Done);
-        self.pending.begin(client, Doing::Reporting(video, task, is_deleted));
+        self.pending.begin(client, VideoClientAction::Reporting(video, task, is_deleted));
         let outcome = if has_failed { Outcome::Failed("no".to_owned()) } else { outcome(task) };
         let node = client.try_into().expect("a few");
         Call::command(&video, &NoteTask { task, node, outcome, attempt: None })
@@ -170,9 +170,9 @@ impl Workload for Transcoding {
         let fate = Fate::of(done);
         holds(fate != Fate::Refused, || format!("{doing:?} is refused"))?;
         match doing {
-            Doing::Starting(video) => self.known(video).started = fate,
-            Doing::Deleting(video) => self.known(video).deleted = Some(fate),
-            Doing::Taking(partition) => {
+            VideoClientAction::Starting(video) => self.known(video).started = fate,
+            VideoClientAction::Deleting(video) => self.known(video).deleted = Some(fate),
+            VideoClientAction::Taking(partition) => {
                 let jobs = done.reply::<Taken>().map_or(Vec::new(), |it| it.jobs);
                 if jobs.is_empty() {
                     self.promising.remove(&partition);
@@ -184,7 +184,9 @@ impl Workload for Transcoding {
                     self.held.entry(client).or_default().push(held);
                 }
             }
-            Doing::Reporting(video, task, was_deleted) => match done.reply::<TaskNoted>() {
+            VideoClientAction::Reporting(video, task, was_deleted) => match done
+                .reply::<TaskNoted>()
+            {
                 Some(TaskNoted::Taken) => {
                     holds(!was_deleted, || format!("{task:?} counts, and {video} was deleted"))?;
                     self.known(video).counted.insert(task);
@@ -196,7 +198,7 @@ impl Workload for Transcoding {
                     return Err(format!("{task:?} of {video} should fit: there is one encoder"));
                 }
             },
-            Doing::Finishing => {}
+            VideoClientAction::Finishing => {}
         }
         Ok(())
     }
@@ -210,12 +212,12 @@ impl Workload for Transcoding {
 }
 
 impl Transcoding {
-    fn known(&mut self, video: VideoId) -> &mut Known {
+    fn known(&mut self, video: VideoId) -> &mut VideoModel {
         self.videos.get_mut(&video).expect("it was started before")
     }
 }
 
-fn check_video(video: VideoId, known: &Known, view: &mut View<'_>) -> Result<(), String> {
+fn check_video(video: VideoId, known: &VideoModel, view: &mut View<'_>) -> Result<(), String> {
     let Ok(found) = view.ask_or_refusal(&video, &ReadVideo {})? else {
         let may_be_gone = known.started != Fate::Done || known.deleted.is_some();
         return holds(may_be_gone, || format!("{video} is lost: {known:?}"));

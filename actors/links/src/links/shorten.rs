@@ -61,12 +61,12 @@ pub struct Shortened {
 }
 
 /// Codes that a request draws: one secret makes all of them, and a repeat gets the same.
-struct Draws {
+struct CodeGenerator {
     secret: [u8; 32],
     drawn: u64,
 }
 
-impl Draws {
+impl CodeGenerator {
     fn next(&mut self) -> LinkCode {
         self.drawn += 1;
         let digest = sha256(&[&self.secret[..], &self.drawn.to_be_bytes()].concat());
@@ -101,7 +101,7 @@ impl Shorten {
     fn make(
         &self,
         owner: UserId,
-        draws: &mut Draws,
+        draws: &mut CodeGenerator,
         cx: &mut Operating<'_>,
     ) -> Result<LinkView, Stop> {
         let Self { url, code, status, expires_at, visits_max, reuse } = self;
@@ -139,7 +139,7 @@ impl Operation for Shorten {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LinkView, Stop> {
         let (owner, secret) = (UserId(cx.account()?), cx.secret()?);
-        self.make(owner, &mut Draws { secret, drawn: 0 }, cx)
+        self.make(owner, &mut CodeGenerator { secret, drawn: 0 }, cx)
     }
 }
 
@@ -156,7 +156,7 @@ impl Operation for ShortenMany {
             return Err(ManyError::Count { count: count as u64 }.into());
         }
         let (owner, secret) = (UserId(cx.account()?), cx.secret()?);
-        let mut draws = Draws { secret, drawn: 0 };
+        let mut draws = CodeGenerator { secret, drawn: 0 };
         let mut made = |it: &Shorten| match it.make(owner, &mut draws, cx) {
             Ok(link) => Ok(Shortened { link: Some(link), problem: None }),
             Err(Stop::Refused(problem)) => {

@@ -40,7 +40,7 @@ enum Operation {
 
 /// Expected state of a short code.
 #[derive(Debug, Default)]
-struct Known {
+struct LinkModel {
     /// Who may have claimed it, and who has.
     claims: Vec<(UserId, Fate)>,
     /// Visits that were counted, and those that may have been.
@@ -54,10 +54,10 @@ struct Linking {
     users: u64,
     codes: u64,
     pending: PendingOperations<Operation>,
-    links: BTreeMap<LinkCode, Known>,
+    links: BTreeMap<LinkCode, LinkModel>,
 }
 
-impl Known {
+impl LinkModel {
     fn owner(&self) -> Option<UserId> {
         self.claims.iter().find(|(_, fate)| *fate == Fate::Done).map(|(owner, _)| *owner)
     }

@@ -1,8 +1,8 @@
 //! Restricted registration: operations that take the place of [`Register`] when the site is not open to everyone.
 
 use base::accounts::api::{
-    AccountStatus, Applicant, Confirm, FirstSteps, HandleName, LoggedIn, Open, OpenPending,
-    Register, RegistrationMode, Standing, Status, Token, UserId,
+    AccountStatus, Confirm, FirstSteps, HandleName, LoggedIn, Open, OpenPending, Register,
+    RegistrationMode, Standing, Status, Token, UserId, ValidatedRegistration,
 };
 use base::sagas::api::{Saga, SagaId, Step};
 use entity::{Caller, Handle, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
@@ -199,7 +199,7 @@ fn admit(
 /// Has the desk open the account, and waits until it is active or the saga is undone. In a cluster of release 4 it
 /// does nothing and yields false.
 fn open_by_saga(
-    applicant: &Applicant,
+    applicant: &ValidatedRegistration,
     basis: RegistrationBasis,
     cx: &mut Operating<'_>,
 ) -> Result<bool, Stop> {

@@ -21,7 +21,7 @@ use crate::search::popularity::QUERY_KIND;
 use crate::search::request::{
     AuthorCount, KindCount, Search, SearchFacets, SearchKind, SearchPage, SearchResult, TagCount,
 };
-use crate::search::scope::{Scope, ask_index, caller};
+use crate::search::scope::{CallerSearchScope, ask_index, caller};
 use crate::search::snippet::snippet;
 
 /// The kinds that only their owner or a member finds.
@@ -38,7 +38,7 @@ const FACET_VALUES: usize = 10;
 
 /// Hits that the rounds of a search have loaded or dropped so far.
 #[derive(Default)]
-struct Checked {
+struct CheckedHits {
     results: BTreeMap<u64, Loaded>,
     /// Ids of hits that are no results.
     dropped: Vec<u64>,
@@ -57,7 +57,7 @@ impl Operation for Search {
         let mut scope = self.scope(cx)?;
         parsed.filters.resolve(cx)?;
         let given = self.cursor.as_ref().map(|it| it.matching).or(self.matching);
-        let (mut matching, mut checked) = (given.unwrap_or(Matching::All), Checked::default());
+        let (mut matching, mut checked) = (given.unwrap_or(Matching::All), CheckedHits::default());
         let plain = || scope.queries(self.filtered(&parsed, matching));
         let (mut first, mut lacks_synonyms, mut rounds) = (None, false, 0);
         match ask_index::<HitsOrSynonyms>(THESAURUS_VIEW, plain, cx)? {
@@ -119,17 +119,17 @@ impl Search {
         self.kind.as_ref().is_some_and(|kinds| kinds.0.iter().all(|it| of.contains(it)))
     }
 
-    fn scope(&self, cx: &mut Operating<'_>) -> Result<Scope, Stop> {
+    fn scope(&self, cx: &mut Operating<'_>) -> Result<CallerSearchScope, Stop> {
         match self.conversation {
-            Some(conversation) => Scope::conversation(conversation, cx),
+            Some(conversation) => CallerSearchScope::conversation(conversation, cx),
             None if self.is_only(&[SearchKind::Person, SearchKind::Tag, SearchKind::Page]) => {
-                Scope::public(cx)
+                CallerSearchScope::public(cx)
             }
             None if self.is_only(&PRIVATE) => {
                 cx.account()?;
-                Ok(Scope { is_private_only: true, ..Scope::whole(cx)? })
+                Ok(CallerSearchScope { is_private_only: true, ..CallerSearchScope::whole(cx)? })
             }
-            None => Scope::whole(cx),
+            None => CallerSearchScope::whole(cx),
         }
     }
 
@@ -161,7 +161,7 @@ impl Search {
     fn page(
         &self,
         found: Hits,
-        mut checked: Checked,
+        mut checked: CheckedHits,
         (matching, words): (Matching, &IndexQuery),
     ) -> SearchPage {
         let facets = self.facets.then(|| checked.facets(&found));
@@ -203,14 +203,14 @@ impl Search {
     }
 }
 
-impl Checked {
+impl CheckedHits {
     /// Loads the hits of a page and the authors of the facets. Returns whether the caller may see all; if not, the next
     /// query leaves out the others.
     fn check(
         &mut self,
         found: &Hits,
         limit: PageLimit,
-        scope: &mut Scope,
+        scope: &mut CallerSearchScope,
         cx: &mut Operating<'_>,
     ) -> Result<bool, Stop> {
         let page = found.hits.iter().take(limit.items());

@@ -50,13 +50,13 @@ pub struct ParsedQuery {
 }
 
 /// A part of a query, delimited by spaces or quotes.
-struct Part<'a> {
+struct QueryPart<'a> {
     text: &'a str,
     is_quoted: bool,
     is_excluded: bool,
 }
 
-impl Part<'_> {
+impl QueryPart<'_> {
     fn filter(&self) -> Option<(&'static str, &str)> {
         name_and_value(self.text).filter(|_| !self.is_quoted)
     }
@@ -82,7 +82,7 @@ impl ParsedQuery {
         let parts = parts(text);
         let mut rest = &parts[..];
         while let Some(first) = rest.first() {
-            let is_joined = |it: &&[Part<'_>; 2]| it[0].is_or() && it[1].goes_with(first);
+            let is_joined = |it: &&[QueryPart<'_>; 2]| it[0].is_or() && it[1].goes_with(first);
             let count = 1 + 2 * rest[1..].as_chunks::<2>().0.iter().take_while(is_joined).count();
             let operands = rest[..count].iter().step_by(2);
             if count > 1 && first.filter().is_none() {
@@ -102,8 +102,8 @@ impl ParsedQuery {
         query
     }
 
-    fn add(&mut self, part: &Part<'_>) {
-        let &Part { text, is_quoted, is_excluded } = part;
+    fn add(&mut self, part: &QueryPart<'_>) {
+        let &QueryPart { text, is_quoted, is_excluded } = part;
         if let Some(filter) = part.filter() {
             self.filters.is_invalid |= self.filters.add(filter, is_excluded).is_none();
             return;
@@ -129,7 +129,7 @@ impl ParsedQuery {
     }
 
     /// Adds terms of which one has to match. Together they are one clause, since a query to the index is flat.
-    fn add_either<'a>(&mut self, terms: impl Iterator<Item = &'a Part<'a>>) {
+    fn add_either<'a>(&mut self, terms: impl Iterator<Item = &'a QueryPart<'a>>) {
         let mut clauses = Vec::new();
         for part in terms {
             let mut word = Word::of(part.text).expect("a term has a word");
@@ -242,7 +242,7 @@ impl ParsedQuery {
     }
 }
 
-fn parts(text: &str) -> Vec<Part<'_>> {
+fn parts(text: &str) -> Vec<QueryPart<'_>> {
     let (mut parts, mut rest) = (Vec::new(), text.trim_start());
     while !rest.is_empty() {
         let (is_excluded, part) = without_minus(rest).map_or((false, rest), |it| (true, it));
@@ -251,7 +251,7 @@ fn parts(text: &str) -> Vec<Part<'_>> {
             Some(it) => it.split_once(is_quote).unwrap_or((it, "")),
             None => part.split_once(char::is_whitespace).unwrap_or((part, "")),
         };
-        parts.push(Part { text, is_quoted: quoted.is_some(), is_excluded });
+        parts.push(QueryPart { text, is_quoted: quoted.is_some(), is_excluded });
         rest = behind.trim_start();
     }
     parts

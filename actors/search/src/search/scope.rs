@@ -15,7 +15,7 @@ use crate::search::index::{Hits, IndexQueries, IndexQuery, Keyword, Matcher, VIE
 
 /// The audiences that a caller may search, and the users who are hidden from the caller.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Scope {
+pub(super) struct CallerSearchScope {
     pub is_private_only: bool,
     pub readers: Vec<Readers>,
     pub followed: Vec<UserId>,
@@ -27,7 +27,7 @@ pub(super) fn caller(cx: &Operating<'_>) -> Option<UserId> {
     if let Caller::Account(account) = cx.caller() { Some(UserId(*account)) } else { None }
 }
 
-impl Scope {
+impl CallerSearchScope {
     /// The scope of public content, without hidden users.
     pub(super) fn public(cx: &mut Operating<'_>) -> Result<Self, Stop> {
         let Some(user) = caller(cx) else { return Ok(Self::default()) };

@@ -7,7 +7,7 @@ use social::posts::api::tags;
 
 use crate::search::index::{IndexQuery, Keyword, Matcher, PhraseTerm, word_keywords};
 use crate::search::text::hangul::keystrokes;
-use crate::search::text::{Analysis, LITERAL_MARK, Run, Token};
+use crate::search::text::{Analysis, LITERAL_MARK, ScriptRun, Token};
 
 /// Longest snippet, in characters: two or three lines.
 const SNIPPET_CHARS_MAX: usize = 200;
@@ -140,7 +140,7 @@ fn marks(query: &IndexQuery, text: &str) -> Vec<Range<usize>> {
 }
 
 /// Rules out most words before their forms are derived: all forms of a word begin with the same keystroke.
-fn may_have_keyword(run: &Run, matchers: &[&Matcher]) -> bool {
+fn may_have_keyword(run: &ScriptRun, matchers: &[&Matcher]) -> bool {
     let first = keystrokes(&run.word()).chars().next();
     matchers.iter().any(|matcher| {
         let Matcher::Keywords(any) = matcher else { return true };

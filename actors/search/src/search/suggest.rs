@@ -13,7 +13,7 @@ use crate::search::index::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Keyword, Matcher, 
 use crate::search::popularity::QUERY_KIND;
 use crate::search::ranking::name_boosts;
 use crate::search::request::SearchKind;
-use crate::search::scope::{Scope, caller};
+use crate::search::scope::{CallerSearchScope, caller};
 use crate::search::text::hangul::{in_other_layout, initials, is_consonant};
 use crate::search::text::name_key;
 
@@ -105,7 +105,7 @@ fn searches(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop
         max_age_ms: POPULAR_MAX_AGE_MS,
         ..of_kind(QUERY_KIND)
     };
-    let hits = complete(typed, &query, &Scope::default(), cx)?;
+    let hits = complete(typed, &query, &CallerSearchScope::default(), cx)?;
     let own = caller(cx).map(|it| (SearcherId(it), ListSearches {}));
     let (own, mut blocklist) = cx.ask_both_recent(own, [(BlocklistId::ONLY, ReadBlocklist {})])?;
     let blocklist = blocklist.remove(0)?;
@@ -130,7 +130,7 @@ fn tags(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
     let query = IndexQuery { sort: SearchSort::Newest, ..of_kind(SearchKind::Tag.name()) };
     let mut exact = query.clone();
     exact.required.push(Matcher::any([Keyword::MainName(&name_key(typed))]).into());
-    let scope = Scope::default();
+    let scope = CallerSearchScope::default();
     let hits = [scope.ask(&exact, cx)?.hits, complete(typed, &query, &scope, cx)?].concat();
     let shown = hashtags(&keys::<Tags, _, _>(&hits), cx)?;
     let names = hits.iter().filter_map(|hit| shown.iter().find(|it| it.0 == hit.place.id));
@@ -139,7 +139,7 @@ fn tags(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
 }
 
 fn people(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
-    let scope = Scope::public(cx)?;
+    let scope = CallerSearchScope::public(cx)?;
     let followed = Matcher::any(scope.followed.iter().map(|it| Keyword::Author(it.0)));
     let boosted = [name_boosts(&name_key(typed)), vec![(followed, FOLLOWED_BOOST)]].concat();
     let query = IndexQuery { boosted, ..of_kind(SearchKind::Person.name()) };
@@ -168,7 +168,7 @@ fn of_kind(kind: &str) -> IndexQuery {
 fn complete(
     typed: &str,
     of: &IndexQuery,
-    scope: &Scope,
+    scope: &CallerSearchScope,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<Hit>, Stop> {
     let key = name_key(typed);

@@ -9,7 +9,7 @@ use crate::search::api::{
     SetSynonyms, SynonymError, SynonymSet, SynonymSets, SynonymTokens, Thesauri,
 };
 use crate::search::index::Matcher;
-use crate::search::text::{Run, runs, tokens};
+use crate::search::text::{ScriptRun, runs, tokens};
 
 /// The thesaurus. All of it is in its table.
 #[data]
@@ -90,7 +90,7 @@ impl SynonymTokens {
     }
 
     /// The synonyms of a word or a phrase.
-    pub(super) fn synonyms(&self, of: &[Run]) -> Vec<Matcher> {
+    pub(super) fn synonyms(&self, of: &[ScriptRun]) -> Vec<Matcher> {
         let own = spaced(of);
         let wanted = format!(",{own},");
         let sets = self.lines.match_indices(&wanted).filter_map(|(at, _)| {
@@ -110,6 +110,6 @@ fn is_valid(text: &str) -> bool {
         && !runs(text).is_empty()
 }
 
-fn spaced(runs: &[Run]) -> String {
+fn spaced(runs: &[ScriptRun]) -> String {
     tokens(runs).into_iter().map(|it| it.text).collect::<Vec<_>>().join(" ")
 }

@@ -7,7 +7,7 @@ use crate::search::text::hangul::{
     dictionary_form, in_other_layout, is_consonant, keystrokes, may_end_noun, without_particle,
 };
 use crate::search::text::spelling::{regrouped, splits, variants, with_other_long_vowels};
-use crate::search::text::{Run, Script, literal, runs, tokens};
+use crate::search::text::{Script, ScriptRun, literal, runs, tokens};
 
 /// Shortest word in which a typing error is tolerated, and shortest with two, in keystrokes.
 const FUZZY_KEYS_MIN: [usize; 2] = [4, 9];
@@ -20,7 +20,7 @@ const RESPELLED_RUNS_MAX: usize = 5;
 pub(super) struct Word {
     pub typed: String,
     /// One at least.
-    pub runs: Vec<Run>,
+    pub runs: Vec<ScriptRun>,
     pub is_prefix: bool,
     /// What may stand in its place: other spellings and synonyms, also of it and its neighbours together.
     pub alternatives: Vec<Matcher>,
@@ -56,7 +56,7 @@ impl Word {
     pub(super) fn joined_with(&self, next: &Self) -> Option<Matcher> {
         let ([one], [other]) = (&self.runs[..], &next.runs[..]) else { return None };
         (one.script == Script::Spaced && one.joins(other))
-            .then(|| phrase(&[Run::joined(&[one.clone(), other.clone()])]))
+            .then(|| phrase(&[ScriptRun::joined(&[one.clone(), other.clone()])]))
     }
 
     pub(super) fn add_clauses(&self, is_fuzzy: bool, to: &mut Vec<Clause>) {
@@ -98,7 +98,7 @@ impl Word {
     /// Whether it also matches what is not [as typed](Self::as_typed).
     pub(super) fn has_other_forms(&self) -> bool {
         let is_inflected =
-            |it: &Run| it.script == Script::Spaced || without_particle(&it.word()).is_some();
+            |it: &ScriptRun| it.script == Script::Spaced || without_particle(&it.word()).is_some();
         !self.alternatives.is_empty() || self.runs.iter().any(is_inflected) || self.verb().is_some()
     }
 
@@ -138,7 +138,7 @@ impl Word {
 }
 
 /// A Korean word behind some other runs: without its particle, or as initial consonants.
-fn korean_forms(before: &[Run], word: &str) -> Option<Matcher> {
+fn korean_forms(before: &[ScriptRun], word: &str) -> Option<Matcher> {
     if before.is_empty() && word.chars().count() > 1 && word.chars().all(is_consonant) {
         return Some(Matcher::Prefix(Keyword::Initials(&keystrokes(word)).to_string()));
     }
@@ -163,7 +163,7 @@ fn fuzzy(keys: String) -> Option<Matcher> {
     (edits > 0 && !keys.contains(char::is_numeric)).then_some(Matcher::Fuzzy(keys, edits))
 }
 
-fn phrase(runs: &[Run]) -> Matcher {
+fn phrase(runs: &[ScriptRun]) -> Matcher {
     let terms = tokens(runs).into_iter();
     Matcher::Phrase(
         terms.map(|it| PhraseTerm { text: it.text, is_implied: it.is_implied }).collect(),

@@ -33,7 +33,7 @@ pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
 
 /// Accounts that have searched for a text.
 #[derive(Debug, Default)]
-struct Accounts {
+struct SearchersModel {
     /// For sure.
     done: BTreeSet<UserId>,
     /// Those with an unknown outcome included.
@@ -46,7 +46,7 @@ struct Searching {
     users: u64,
     searchers_min: u64,
     pending: PendingOperations<Option<(String, UserId)>>,
-    searched: BTreeMap<String, Accounts>,
+    searched: BTreeMap<String, SearchersModel>,
 }
 
 impl Workload for Searching {

@@ -36,7 +36,7 @@ struct Bar {
 
 /// Expected state of a block or mute.
 #[derive(Debug, Default)]
-struct Known {
+struct BarModel {
     /// Requests that are on their way.
     pending: u32,
     /// Whether it is there; `None` when it is unknown.
@@ -56,7 +56,7 @@ struct Blocking {
     clients: usize,
     users: u64,
     pending: PendingOperations<Operation>,
-    bars: BTreeMap<Bar, Known>,
+    bars: BTreeMap<Bar, BarModel>,
 }
 
 impl Blocking {
@@ -104,7 +104,7 @@ impl Workload for Blocking {
         }
         let (is_block, is_there) = (chance.flips(), chance.flips());
         let bar = Bar { reader, user, is_block };
-        let known = self.bars.entry(bar).or_insert(Known { pending: 0, is_there: Some(false) });
+        let known = self.bars.entry(bar).or_insert(BarModel { pending: 0, is_there: Some(false) });
         known.pending += 1;
         self.pending.begin(client, Operation::Change(bar, is_there));
         let reader = BlockerId(reader);

@@ -11,7 +11,7 @@ pub use crate::feeds::closing::ForgetAuthors;
 pub use crate::feeds::cursor::Cursor;
 pub use crate::feeds::home_feed::HomePage;
 pub use crate::feeds::home_item::{HomeItem, Share};
-pub use crate::feeds::members_feed::{Wanted, members_feed};
+pub use crate::feeds::members_feed::{FeedPageRequest, members_feed};
 use crate::feeds::old_layouts::DeliverV1;
 pub use crate::feeds::refusals::{FollowersPageError, HomeFeedError, SpreadError};
 use crate::posts::api::PostId;

@@ -11,7 +11,7 @@ use crate::feeds::api::Feeds;
 use crate::feeds::feed::{FeedItem, Pushed};
 use crate::feeds::home_item::HomeItem;
 use crate::feeds::hydrate::Hydrated;
-use crate::feeds::merge::Candidate;
+use crate::feeds::merge::FeedCandidate;
 use crate::posts::api::{PostId, PostRef, PostView, current_posts, has_private};
 
 /// The channel `feed:USER`.
@@ -88,7 +88,7 @@ pub(crate) fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<Fee
         if hidden.contains(author) {
             continue;
         }
-        candidates.push(Candidate { author: *author, post: *post });
+        candidates.push(FeedCandidate { author: *author, post: *post });
         known.extend(body.clone().map(|body| PostView::new(*post, body)));
     }
     // The read cache may still have the text from before an edit.
@@ -97,7 +97,7 @@ pub(crate) fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<Fee
     candidates.retain(|it| edited.iter().all(|edit| edit.post != it.post));
     for PostRef { author, post } in edited.into_iter().filter(|it| !hidden.contains(&it.author)) {
         if let Some(view) = current.remove(&post) {
-            candidates.push(Candidate { author, post });
+            candidates.push(FeedCandidate { author, post });
             known.push(view);
         }
     }

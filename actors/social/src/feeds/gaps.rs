@@ -117,7 +117,7 @@ pub(super) fn begin(author: UserId, cx: &mut Context<'_, Feed>) {
 }
 
 /// An author who is followed no more has no gap.
-pub(super) fn end(author: UserId, cx: &mut Context<'_, Feed>) {
+pub(super) fn remove_gap(author: UserId, cx: &mut Context<'_, Feed>) {
     set(author, None, cx);
 }
 

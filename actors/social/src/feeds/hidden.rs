@@ -91,5 +91,5 @@ fn add(author: UserId, cx: &mut Context<'_, Feed>) {
 /// Passes over the posts of an author from now on.
 pub(super) fn remove(author: UserId, cx: &mut Context<'_, Feed>) {
     cx.remove::<FollowedAuthors>(&author);
-    gaps::end(author, cx);
+    gaps::remove_gap(author, cx);
 }

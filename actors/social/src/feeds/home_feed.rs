@@ -8,7 +8,7 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use crate::feeds::api::{Cursor, FeedId, HomeFeedError, MeasureGaps, Newest, SOURCES_MAX, Sources};
 use crate::feeds::home_item::HomeItem;
 use crate::feeds::hydrate::{HYDRATION_STEPS_MAX, Hydrated};
-use crate::feeds::merge::{Candidate, Merge};
+use crate::feeds::merge::{FeedCandidate, Merge};
 use crate::feeds::rank::rank;
 use crate::feeds::sources::{ask, positions, posts_of_each};
 use crate::follows::api::FOLLOWING_MAX;
@@ -76,7 +76,7 @@ impl Operation for HomeFeed {
             && let Some(limit) = self.limit.left(hydrated.items.len())
             && steps + ROUND_STEPS_MAX + LAST_STEPS <= STEPS_MAX
         {
-            let round = Round::read(feed, before, limit, cx)?;
+            let round = UncheckedPage::read(feed, before, limit, cx)?;
             hydrated.add(&round.candidates, cx)?;
             hydrated.leave_out_repeats();
             cursor = round.next.map(Cursor);
@@ -97,16 +97,16 @@ impl Operation for HomeFeed {
 }
 
 /// Posts of a page, before it is known which of them still exist.
-struct Round {
+struct UncheckedPage {
     /// Newest first.
-    candidates: Vec<Candidate>,
+    candidates: Vec<FeedCandidate>,
     /// Behind which post the next one begins.
     next: Option<PostId>,
     /// Steps that it took, with those that read texts and names.
     steps: usize,
 }
 
-impl Round {
+impl UncheckedPage {
     fn read(
         feed: FeedId,
         before: PostId,

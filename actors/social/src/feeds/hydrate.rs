@@ -7,7 +7,7 @@ use entity::{Operating, Stop};
 
 use crate::blocks::api::hidden;
 use crate::feeds::home_item::{HomeItem, Share};
-use crate::feeds::merge::Candidate;
+use crate::feeds::merge::FeedCandidate;
 use crate::posts::api::{PostId, PostRef, PostView, look_up, look_up_for_feed};
 use crate::reactions::api::engagement;
 
@@ -35,7 +35,7 @@ impl Hydrated {
     /// share of either, or of a post by a hidden author.
     pub(crate) fn add(
         &mut self,
-        candidates: &[Candidate],
+        candidates: &[FeedCandidate],
         cx: &mut Operating<'_>,
     ) -> Result<(), Stop> {
         let mut posts = self.look_up(candidates, cx)?;
@@ -49,7 +49,7 @@ impl Hydrated {
         let authors = authors.into_iter().filter(|it| !self.profiles.contains_key(it));
         let profiles = cx.ask_many_recent(authors.map(|author| (author, Profile {})))?;
         self.learn_profiles(profiles.into_iter().flatten());
-        let items = candidates.iter().filter_map(|Candidate { author, post }| {
+        let items = candidates.iter().filter_map(|FeedCandidate { author, post }| {
             let view = posts.remove(post)?;
             let Some(of) = view.share_of else { return self.item(*author, view) };
             let view = originals.get(&of.post).filter(|_| !hidden.contains(&of.author))?;
@@ -64,7 +64,7 @@ impl Hydrated {
     /// Adds the candidates that the caller may read without following their authors, but for shares.
     pub(crate) fn add_own(
         &mut self,
-        candidates: &[Candidate],
+        candidates: &[FeedCandidate],
         cx: &mut Operating<'_>,
     ) -> Result<(), Stop> {
         let mut posts = look_up(&refs(candidates.iter()), cx)?;
@@ -91,7 +91,7 @@ impl Hydrated {
 
     fn look_up(
         &mut self,
-        candidates: &[Candidate],
+        candidates: &[FeedCandidate],
         cx: &mut Operating<'_>,
     ) -> Result<BTreeMap<PostId, PostView>, Stop> {
         let unknown = candidates.iter().filter(|it| !self.known.contains_key(&it.post));
@@ -112,6 +112,6 @@ impl Hydrated {
     }
 }
 
-fn refs<'a>(candidates: impl Iterator<Item = &'a Candidate>) -> Vec<PostRef> {
+fn refs<'a>(candidates: impl Iterator<Item = &'a FeedCandidate>) -> Vec<PostRef> {
     candidates.map(|it| PostRef { author: it.author, post: it.post }).collect()
 }

@@ -17,7 +17,7 @@ const ROUNDS_MAX: usize = 5;
 
 /// Which part of a feed is wanted.
 #[derive(Clone, Copy, Debug)]
-pub struct Wanted<'a> {
+pub struct FeedPageRequest<'a> {
     /// The `next` of the page before.
     pub cursor: Option<&'a str>,
     /// Most items.
@@ -32,7 +32,7 @@ pub struct Wanted<'a> {
 /// [`Stop::Suspended`], then perhaps [`HomeFeedError`](crate::feeds::api::HomeFeedError).
 pub fn members_feed(
     mut users: BTreeSet<UserId>,
-    wanted: Wanted<'_>,
+    wanted: FeedPageRequest<'_>,
     cx: &mut Operating<'_>,
 ) -> Result<HomePage, Stop> {
     let mut cursor = Some(Cursor::read(wanted.cursor)?);

@@ -9,7 +9,7 @@ use crate::posts::api::{PostId, PostIdsPage};
 
 /// A post that belongs on the page, if it still exists.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Candidate {
+pub struct FeedCandidate {
     /// Who published it.
     pub(crate) author: UserId,
     /// Which post.
@@ -59,13 +59,13 @@ impl Merge {
     }
 
     /// The page, and the position behind it; none behind the last post of all.
-    pub fn page(self) -> (Vec<Candidate>, Option<PostId>) {
+    pub fn page(self) -> (Vec<FeedCandidate>, Option<PostId>) {
         // What is older than the cut of an author may have posts of that author in between.
         let since = self.cuts.into_values().fold(self.since, PostId::max);
         let mut known = self.posts.range(since..).rev();
         let taken = known.by_ref().take(self.items_max);
         let taken: Vec<_> =
-            taken.map(|(post, author)| Candidate { author: *author, post: *post }).collect();
+            taken.map(|(post, author)| FeedCandidate { author: *author, post: *post }).collect();
         let next = match (known.next(), taken.last()) {
             (Some(_), Some(last)) => Some(last.post),
             _ => Some(since).filter(|it| *it != PostId::MIN),

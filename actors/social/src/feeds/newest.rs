@@ -23,7 +23,7 @@ impl Answer<Newest> for Feed {
         let count = wanted.limit.items() + 1;
         let Window { posts, since } = Window::read(before, count, view);
         let has_old_follows = gaps::has_old_follows(view);
-        let mut reach = Reach { before, count, since, newest: BTreeSet::new() };
+        let mut reach = PageReach { before, count, since, newest: BTreeSet::new() };
         let reaching = if before <= since {
             // Of what is older than the window, the feed knows nothing.
             reach.since = PostId::MIN;
@@ -57,7 +57,7 @@ impl Answer<Sources> for Feed {
 }
 
 /// How far back a page reaches.
-struct Reach {
+struct PageReach {
     before: PostId,
     /// Posts that fill it.
     count: usize,
@@ -67,7 +67,7 @@ struct Reach {
     newest: BTreeSet<PostId>,
 }
 
-impl Reach {
+impl PageReach {
     fn take(&mut self, post: PostId) {
         self.newest.insert(post);
         if self.newest.len() > self.count {

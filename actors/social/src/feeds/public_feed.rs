@@ -10,7 +10,7 @@ use crate::feeds::channel::{FeedEvent, posts, show};
 use crate::feeds::feed::{FeedItem, Pushed};
 use crate::feeds::home_item::HomeItem;
 use crate::feeds::hydrate::Hydrated;
-use crate::feeds::merge::Candidate;
+use crate::feeds::merge::FeedCandidate;
 use crate::posts::api::differing_readers;
 
 /// Most rounds of a page. Each replaces what the reader does not see of the one before.
@@ -50,7 +50,7 @@ impl Operation for PublicPosts {
             let page = pages.pop().expect("one answer for each question")?;
             let hidden = hidden(&page.items.iter().map(|it| it.author).collect(), cx)?;
             let shown = page.items.iter().filter(|it| !hidden.contains(&it.author));
-            let shown = shown.map(|it| Candidate { author: it.author, post: it.post });
+            let shown = shown.map(|it| FeedCandidate { author: it.author, post: it.post });
             hydrated.add(&shown.collect::<Vec<_>>(), cx)?;
             next = page.next;
             if next.is_none() {

@@ -65,7 +65,7 @@ impl Window {
         if before <= end {
             return Self { posts: BTreeMap::new(), since: end };
         }
-        let mut reading = Reading::new(before, last);
+        let mut reading = WindowScan::new(before, last);
         let mut blocks = 1;
         loop {
             let arrivals = view.scan_back::<Arrivals>(&reading.unread, blocks);
@@ -86,7 +86,7 @@ impl Window {
 
 /// How far the stream has been read backwards.
 #[derive(Debug)]
-struct Reading {
+struct WindowScan {
     /// Only posts older than this one are wanted.
     before: PostId,
     /// Items up to this one have not been read.
@@ -98,7 +98,7 @@ struct Reading {
     authors: BTreeMap<UserId, bool>,
 }
 
-impl Reading {
+impl WindowScan {
     fn new(before: PostId, unread: Offset) -> Self {
         let (posts, withdrawn, authors) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
         Self { before, unread, posts, withdrawn, authors }

@@ -9,12 +9,13 @@ use crate::follows::follower::{Follower, Follows};
 use crate::notifications::api::{DispatcherId, NoteFollows, Notice};
 
 /// Most follows in one message.
-const PAGE: usize = 500;
+const FOLLOWS_PER_MESSAGE: usize = 500;
 
 impl Handle<CopyFollows> for Follower {
     fn handle(&mut self, copy: CopyFollows, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let from = copy.after.map_or(UserId::MIN, UserId::next);
-        let (rows, after) = page(cx.scan::<Follows>(&from, PAGE + 1), PAGE);
+        let (rows, after) =
+            page(cx.scan::<Follows>(&from, FOLLOWS_PER_MESSAGE + 1), FOLLOWS_PER_MESSAGE);
         if !rows.is_empty() {
             let users = rows.into_iter().map(|(user, _)| user).collect();
             cx.send(&DispatcherId(cx.key().0), &NoteFollows { users, is_followed: true });

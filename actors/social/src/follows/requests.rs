@@ -68,7 +68,7 @@ impl Handle<NoteRequest> for Follower {
         let NoteRequest { follower, request } = note;
         // It was sent before the other side knew of the block.
         if is_blocked(follower, cx) {
-            close(follower, request, Verdict::Rejected, cx);
+            close(follower, request, FollowDecision::Rejected, cx);
             return Ok(());
         }
 
@@ -95,7 +95,7 @@ impl Handle<AcceptRequest> for Follower {
         cx: &mut Context<'_, Self>,
     ) -> Result<(), UnknownRequestError> {
         let request = cx.get::<Requests>(&accept.user).ok_or(UnknownRequestError::Unknown)?;
-        close(accept.user, request, Verdict::Accepted, cx);
+        close(accept.user, request, FollowDecision::Accepted, cx);
         Ok(())
     }
 }
@@ -103,7 +103,7 @@ impl Handle<AcceptRequest> for Follower {
 impl Handle<RejectRequest> for Follower {
     fn handle(&mut self, reject: RejectRequest, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         if let Some(request) = cx.get::<Requests>(&reject.user) {
-            close(reject.user, request, Verdict::Rejected, cx);
+            close(reject.user, request, FollowDecision::Rejected, cx);
         }
         Ok(())
     }
@@ -113,7 +113,7 @@ impl Handle<AcceptAll> for Follower {
     fn handle(&mut self, all: AcceptAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let requests = cx.scan_all::<Requests>(PAGE);
         for (follower, request) in &requests {
-            close(*follower, *request, Verdict::Accepted, cx);
+            close(*follower, *request, FollowDecision::Accepted, cx);
         }
         if requests.len() == PAGE {
             cx.wake_at(cx.now(), &all);
@@ -156,7 +156,7 @@ impl Answer<ListRequests> for Follower {
 
 /// A user's answer to a follow request.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(super) enum Verdict {
+pub(super) enum FollowDecision {
     /// The other one follows.
     Accepted,
     /// The other one does not.
@@ -167,11 +167,11 @@ pub(super) enum Verdict {
 pub(super) fn close(
     follower: UserId,
     request: Id,
-    verdict: Verdict,
+    verdict: FollowDecision,
     cx: &mut Context<'_, Follower>,
 ) {
     remove(follower, cx);
-    let (user, is_accepted) = (cx.key().0, verdict == Verdict::Accepted);
+    let (user, is_accepted) = (cx.key().0, verdict == FollowDecision::Accepted);
     cx.send(&FollowerId(follower), &CloseRequest { user, request, is_accepted });
 }
 

@@ -39,7 +39,7 @@ pub struct NamedUser {
 }
 
 /// A notification whose excerpt is what the caller may read now.
-pub(super) struct Checked {
+pub(super) struct CheckedNotification {
     pub(super) listed: ListedLine,
     /// Whether the caller may see what its latest actor has done. If not, the excerpt is empty.
     is_visible: bool,
@@ -75,7 +75,7 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
     let (checked, people) = check(found, cx)?;
 
     let mut lines = BTreeMap::new();
-    for Checked { listed: ListedLine { mut line, .. }, is_visible } in checked {
+    for CheckedNotification { listed: ListedLine { mut line, .. }, is_visible } in checked {
         let had_actors = !line.actors.is_empty();
         line.actors = line.actors.split_off(usize::from(had_actors && !is_visible));
         line.actors.retain(|it| people.contains_key(it));
@@ -119,7 +119,7 @@ pub(super) fn current(
 pub(super) fn check(
     mut found: Vec<FoundLine>,
     cx: &mut Operating<'_>,
-) -> Result<(Vec<Checked>, People), Stop> {
+) -> Result<(Vec<CheckedNotification>, People), Stop> {
     find_comments(&mut found, cx)?;
     let reader = UserId(cx.account()?);
     let users: BTreeSet<UserId> = found.iter().flat_map(|it| it.listed.line.people()).collect();
@@ -147,7 +147,7 @@ pub(super) fn check(
         let (text, mut listed) = (text(&found), found.listed);
         let is_visible = text.is_some();
         listed.line.excerpt = text.unwrap_or_default();
-        Checked { listed, is_visible }
+        CheckedNotification { listed, is_visible }
     });
     Ok((checked.collect(), people))
 }

@@ -15,7 +15,7 @@ pub use crate::notifications::access::{MENTION, NamedUser, People, Sendable, sen
 pub use crate::notifications::address::{Address, Channel, TargetId};
 pub use crate::notifications::all_topic::{JoinAllTopic, NoteLeftAllTopic};
 pub use crate::notifications::closing::{CeaseToSend, EmptyInbox, EndTopic, LeaveAll};
-pub use crate::notifications::compose::{Known, Message, compose};
+pub use crate::notifications::compose::{Message, MessageContext, compose};
 pub use crate::notifications::copies::{
     COMMENT, FindNotifications, FoundLine, FoundNotifications, Reword, WithdrawGroups,
 };

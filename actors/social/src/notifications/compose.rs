@@ -8,12 +8,12 @@ use base::text::{escape_html, without_direction_controls};
 use crate::notifications::api::{
     Category, Delivery, Language, Line, NamedUser, People, SetTemplate,
 };
-use crate::notifications::template::{SUMMARY, Values};
+use crate::notifications::template::{PlaceholderValues, SUMMARY};
 use crate::notifications::texts::{Texts, built_in, words};
 
 /// Names, templates and origin that are needed to render a delivery.
 #[derive(Clone, Debug, Default)]
-pub struct Known {
+pub struct MessageContext {
     /// The accounts that the delivery names, unless they are gone.
     pub people: People,
     /// What [`Delivery::templates`] has found.
@@ -38,10 +38,10 @@ pub struct Message {
 }
 
 /// Makes the message of a delivery. A pure function: the same delivery always gives the same message.
-pub fn compose(delivery: &Delivery, known: &Known) -> Message {
+pub fn compose(delivery: &Delivery, known: &MessageContext) -> Message {
     let count = u32::try_from(delivery.lines.len()).unwrap_or(u32::MAX) + delivery.more;
-    let parts = delivery.lines.iter().map(|line| Part::of(line, &delivery.language, known));
-    let mut parts: Vec<Part> = parts.collect();
+    let parts = delivery.lines.iter().map(|line| MessageLine::of(line, &delivery.language, known));
+    let mut parts: Vec<MessageLine> = parts.collect();
     let unsubscribe = delivery.unsubscribe.as_ref().map(|it| format!("{}{it}", known.origin));
     let (title, body, link);
     if count == 1 && parts.len() == 1 {
@@ -49,11 +49,14 @@ pub fn compose(delivery: &Delivery, known: &Known) -> Message {
             (parts[0].title.clone(), parts[0].body.clone(), parts[0].link.clone());
     } else {
         let category = Category::new(SUMMARY);
-        let texts = texts(&category, &delivery.language, false, known);
-        title = Values { others: count, ..Values::default() }.fill(texts.one);
-        body = parts.iter().map(Part::text).collect::<Vec<_>>().join("\n");
+        let texts = select_texts(&category, &delivery.language, false, known);
+        title = PlaceholderValues { others: count, ..PlaceholderValues::default() }.fill(texts.one);
+        body = parts.iter().map(MessageLine::text).collect::<Vec<_>>().join("\n");
         link = format!("{}/notifications", known.origin);
-        parts.insert(0, Part { title: title.clone(), body: String::new(), link: link.clone() });
+        parts.insert(
+            0,
+            MessageLine { title: title.clone(), body: String::new(), link: link.clone() },
+        );
     }
     let html = html(&parts, unsubscribe.as_deref(), &delivery.language);
     Message { title, body, html, link, unsubscribe }
@@ -71,20 +74,20 @@ pub(super) fn path(line: &Line, people: &People) -> String {
 }
 
 /// A notification within a message.
-struct Part {
+struct MessageLine {
     title: String,
     body: String,
     link: String,
 }
 
-impl Part {
-    fn of(line: &Line, language: &Language, known: &Known) -> Self {
+impl MessageLine {
+    fn of(line: &Line, language: &Language, known: &MessageContext) -> Self {
         let gone = words(language).user;
         let mut names =
             line.actors.iter().map(|it| known.people.get(it).map_or(gone.to_owned(), name));
         let (name, second) = (names.next().unwrap_or_default(), names.next().unwrap_or_default());
         let actors = u32::try_from(line.actors.len()).unwrap_or(u32::MAX) + line.others;
-        let texts = texts(&line.category, language, actors > 0, known);
+        let texts = select_texts(&line.category, language, actors > 0, known);
         let title = match actors {
             0 | 1 => texts.one,
             2 => texts.two,
@@ -92,7 +95,7 @@ impl Part {
         };
         let others = actors.saturating_sub(1);
         let excerpt = isolate(&line.excerpt);
-        let values = Values { name: &name, second: &second, others, excerpt: &excerpt };
+        let values = PlaceholderValues { name: &name, second: &second, others, excerpt: &excerpt };
         let address = format!("{}{}", known.origin, path(line, &known.people));
         Self { title: values.fill(title), body: values.fill(texts.body), link: address }
     }
@@ -122,11 +125,11 @@ fn isolate(text: &str) -> String {
 }
 
 /// The operator's texts, or the built-in ones.
-fn texts<'a>(
+fn select_texts<'a>(
     category: &Category,
     language: &Language,
     has_actor: bool,
-    known: &'a Known,
+    known: &'a MessageContext,
 ) -> Texts<'a> {
     let own =
         known.templates.iter().find(|it| it.category == *category && it.language == *language);
@@ -136,9 +139,9 @@ fn texts<'a>(
     }
 }
 
-fn html(parts: &[Part], unsubscribe: Option<&str>, language: &Language) -> String {
+fn html(parts: &[MessageLine], unsubscribe: Option<&str>, language: &Language) -> String {
     let mut html = String::new();
-    for Part { title, body, link } in parts {
+    for MessageLine { title, body, link } in parts {
         let (title, body, link) = (escape_html(title), escape_html(body), escape_html(link));
         writeln!(html, "<p><a href=\"{link}\">{title}</a></p>").expect("a string takes it");
         if !body.is_empty() {

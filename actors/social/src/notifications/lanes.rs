@@ -172,7 +172,7 @@ impl Dispatcher {
         let preference = preferences.of(&line.category);
         for lane in DeliveryLane::CHAIN {
             if lane.is_wanted(&preference, Urgency::Urgent) {
-                let parcel = Parcel::urgent(lane, line.clone());
+                let parcel = DeliveryBatch::urgent(lane, line.clone());
                 self.send(&parcel, None, preferences, cx);
             }
         }
@@ -262,7 +262,7 @@ impl Dispatcher {
             let stranger = self.set_due(lane, preferences, cx);
             if self.lanes[lane.index()].due.is_some_and(|it| it <= cx.now()) {
                 let more = self.lanes[lane.index()].more;
-                let parcel = Parcel::of(lane, self.take_held(lane, cx), more);
+                let parcel = DeliveryBatch::of(lane, self.take_held(lane, cx), more);
                 let stranger = stranger.filter(|_| lane != DeliveryLane::Digest);
                 self.send(&parcel, stranger, preferences, cx);
             }
@@ -286,7 +286,7 @@ impl Dispatcher {
     /// Enqueues a job for each device or address that a lane leads to, from the budget of a stranger or the usual one.
     fn send(
         &mut self,
-        parcel: &Parcel,
+        parcel: &DeliveryBatch,
         stranger: Option<UserId>,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,
@@ -321,14 +321,14 @@ impl Dispatcher {
 }
 
 /// Notifications that a lane sends in one delivery.
-pub(super) struct Parcel {
+pub(super) struct DeliveryBatch {
     pub(super) lane: DeliveryLane,
     pub(super) lines: Vec<Line>,
     more: u32,
     pub(super) urgency: Urgency,
 }
 
-impl Parcel {
+impl DeliveryBatch {
     /// As many notifications as fit into one delivery, in their order. Others are counted.
     fn of(lane: DeliveryLane, mut lines: Vec<Line>, more: u32) -> Self {
         let left = u32::try_from(lines.len().saturating_sub(LINES_MAX)).unwrap_or(u32::MAX);

@@ -14,7 +14,7 @@ use crate::notifications::api::{
     Urgency,
 };
 use crate::notifications::dispatcher::{Cx, Dispatcher, preferences};
-use crate::notifications::lanes::{DeliveryLane, Parcel, next_lane};
+use crate::notifications::lanes::{DeliveryBatch, DeliveryLane, next_lane};
 use crate::notifications::strangers::stranger;
 use crate::notifications::targets::remove_target;
 
@@ -197,7 +197,7 @@ impl Dispatcher {
     /// Awaits that what a lane has sent is opened, if another lane could send it.
     pub(super) fn await_opening(
         &mut self,
-        parcel: &Parcel,
+        parcel: &DeliveryBatch,
         living: u32,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,

@@ -4,7 +4,7 @@ use base::accounts::api::{HandleName, UserId};
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::notifications::api::{
-    Category, Delivery, Known, Language, Line, NamedUser, NotificationId, SetTemplate,
+    Category, Delivery, Language, Line, MessageContext, NamedUser, NotificationId, SetTemplate,
     TemplateError, compose,
 };
 
@@ -57,7 +57,7 @@ impl Operation for PreviewTemplate {
         let names = ["ann", "ben", "cho"].map(|it| it.parse::<HandleName>().expect("a handle"));
         let person = |(user, handle)| (user, NamedUser { user, handle, display_name: None });
         let people = (1..).map(|it| UserId(Id(it))).zip(names).map(person).collect();
-        let known = Known { people, templates: vec![template], origin: String::new() };
+        let known = MessageContext { people, templates: vec![template], origin: String::new() };
         let message = |(actors, others)| {
             let message = compose(&self.delivery(actors, others), &known);
             PreviewedMessage { title: message.title, body: message.body, html: message.html }

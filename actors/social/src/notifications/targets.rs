@@ -14,7 +14,7 @@ use crate::notifications::api::{
 };
 use crate::notifications::dispatcher::{Cx, Dispatcher, preferences};
 use crate::notifications::item::Item;
-use crate::notifications::lanes::{DeliveryLane, Parcel};
+use crate::notifications::lanes::{DeliveryBatch, DeliveryLane};
 use crate::notifications::old_layouts::TargetV2;
 use crate::notifications::template::CODE;
 use crate::notifications::unsubscribe::{PATH, UnsubscribeToken};
@@ -268,7 +268,7 @@ impl Dispatcher {
         let notice = Notice { excerpt: target.code(), ..Notice::new(CODE, CODE) };
         let line = Item::new(notice, 0, cx.now()).line();
         let delivery =
-            Parcel::urgent(DeliveryLane::Mail, line).delivery(target, &preferences(cx), cx);
+            DeliveryBatch::urgent(DeliveryLane::Mail, line).delivery(target, &preferences(cx), cx);
         let delivery = Delivery { expires_at: cx.now() + CODE_TTL, ..delivery };
         self.enqueue(&delivery, DeliveryLane::Mail, cx);
     }

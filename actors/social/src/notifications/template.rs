@@ -72,7 +72,7 @@ pub const PLACEHOLDERS_NAMED: &str = "{name}, {second}, {others} and {excerpt}";
 
 /// Values for the placeholders of a template.
 #[derive(Clone, Debug, Default)]
-pub struct Values<'a> {
+pub struct PlaceholderValues<'a> {
     /// The latest actor.
     pub name: &'a str,
     /// The actor before that.
@@ -85,7 +85,7 @@ pub struct Values<'a> {
 
 /// A part of a template.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Part<'a> {
+enum TemplatePart<'a> {
     Text(&'a str),
     Placeholder(&'a str),
 }
@@ -106,9 +106,9 @@ impl SetTemplate {
             if chars > TEXT_CHARS_MAX {
                 return Err(TemplateError::Size { chars: chars as u64 });
             }
-            let is_known = |part: Part<'_>| match part {
-                Part::Text(text) => !text.contains(['{', '}']),
-                Part::Placeholder(name) => PLACEHOLDERS.contains(&name),
+            let is_known = |part: TemplatePart<'_>| match part {
+                TemplatePart::Text(text) => !text.contains(['{', '}']),
+                TemplatePart::Placeholder(name) => PLACEHOLDERS.contains(&name),
             };
             if !parts(text).into_iter().all(is_known) {
                 return Err(TemplateError::Placeholder);
@@ -118,28 +118,28 @@ impl SetTemplate {
     }
 }
 
-impl Values<'_> {
+impl PlaceholderValues<'_> {
     /// Puts the values into a template. They are not looked at: braces in the text of a user stay braces.
     pub fn fill(&self, template: &str) -> String {
         let others = self.others.to_string();
         let values = [self.name, self.second, &others, self.excerpt];
         let values: BTreeMap<&str, &str> = PLACEHOLDERS.into_iter().zip(values).collect();
         let shown = parts(template).into_iter().map(|part| match part {
-            Part::Text(text) => text,
-            Part::Placeholder(name) => values.get(name).copied().unwrap_or_default(),
+            TemplatePart::Text(text) => text,
+            TemplatePart::Placeholder(name) => values.get(name).copied().unwrap_or_default(),
         });
         shown.collect()
     }
 }
 
 /// Takes a template apart. A brace without a partner is text.
-fn parts(mut template: &str) -> Vec<Part<'_>> {
+fn parts(mut template: &str) -> Vec<TemplatePart<'_>> {
     let mut parts = Vec::new();
     while let Some((before, rest)) = template.split_once('{') {
         let Some((name, after)) = rest.split_once('}') else { break };
-        parts.extend([Part::Text(before), Part::Placeholder(name)]);
+        parts.extend([TemplatePart::Text(before), TemplatePart::Placeholder(name)]);
         template = after;
     }
-    parts.push(Part::Text(template));
+    parts.push(TemplatePart::Text(template));
     parts
 }

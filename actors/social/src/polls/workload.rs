@@ -23,7 +23,7 @@ const CHOICES: u8 = 3;
 
 /// What a client is doing.
 #[derive(Clone, Copy, Debug)]
-enum Doing {
+enum PollClientAction {
     Opening(PollId),
     Voting(Attempt),
 }
@@ -48,7 +48,7 @@ pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
 struct Polling {
     clients: usize,
     voters: u64,
-    pending: PendingOperations<Doing>,
+    pending: PendingOperations<PollClientAction>,
     /// What became of each poll that was opened.
     polls: BTreeMap<PollId, Fate>,
     /// What became of all attempts but those that were refused, by poll and voter.
@@ -77,7 +77,7 @@ impl Polling {
         let poll = PollId(Id(IDS_FROM + self.polls.len() as u128));
         // Until it is known to be done.
         self.polls.insert(poll, Fate::Unknown);
-        self.pending.begin(client, Doing::Opening(poll));
+        self.pending.begin(client, PollClientAction::Opening(poll));
         let wanted = OpenPoll {
             question: "Which?".to_owned(),
             choices: (0..CHOICES).map(|it| it.to_string()).collect(),
@@ -90,7 +90,8 @@ impl Polling {
         let voter = UserId(Id(IDS_FROM + u128::from(chance.below(self.voters))));
         let choice = chance.below(CHOICES.into()).try_into().expect("small");
         let is_late = self.closed.contains(&poll);
-        self.pending.begin(client, Doing::Voting(Attempt { poll, voter, choice, is_late }));
+        self.pending
+            .begin(client, PollClientAction::Voting(Attempt { poll, voter, choice, is_late }));
         let vote = Call::command(&poll, &Vote { choice });
         Call { caller: Caller::Account(voter.0), ..vote }
     }
@@ -114,11 +115,11 @@ impl Workload for Polling {
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         let fate = Fate::of(done);
         match (self.pending.end(client), done) {
-            (Doing::Opening(poll), _) => {
+            (PollClientAction::Opening(poll), _) => {
                 holds(fate != Fate::Refused, || format!("{poll} is not opened"))?;
                 self.polls.insert(poll, fate);
             }
-            (Doing::Voting(Attempt { poll, voter, .. }), Done::Refusal(refusal)) => {
+            (PollClientAction::Voting(Attempt { poll, voter, .. }), Done::Refusal(refusal)) => {
                 match VoteError::decode(refusal).map_err(|error| error.to_string())? {
                     VoteError::Voted => self.told.insert((poll, voter)),
                     VoteError::Closed => self.closed.insert(poll),
@@ -127,7 +128,7 @@ impl Workload for Polling {
                     }
                 };
             }
-            (Doing::Voting(Attempt { poll, voter, choice, is_late }), _) => {
+            (PollClientAction::Voting(Attempt { poll, voter, choice, is_late }), _) => {
                 let is_wrong = is_late && fate == Fate::Done;
                 holds(!is_wrong, || format!("{poll} took a vote when it was closed"))?;
                 self.votes.entry((poll, voter)).or_default().push((choice, fate));
@@ -138,7 +139,7 @@ impl Workload for Polling {
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
         for doing in self.pending.unfinished() {
-            if let Doing::Voting(Attempt { poll, voter, choice, .. }) = *doing {
+            if let PollClientAction::Voting(Attempt { poll, voter, choice, .. }) = *doing {
                 self.votes.entry((poll, voter)).or_default().push((choice, Fate::Unknown));
             }
         }

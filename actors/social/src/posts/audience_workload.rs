@@ -41,7 +41,7 @@ struct Known {
 
 /// Outcomes of a share and of its removal.
 #[derive(Clone, Copy, Debug)]
-struct Shared {
+struct ShareModel {
     begun: Fate,
     ended: Option<Fate>,
 }
@@ -54,7 +54,7 @@ pub(super) struct Audience {
     pending: PendingOperations<Operation>,
     posts: BTreeMap<PostId, Known>,
     follows: BTreeMap<(AuthorId, UserId), Fate>,
-    shares: BTreeMap<(AuthorId, PostId), Shared>,
+    shares: BTreeMap<(AuthorId, PostId), ShareModel>,
 }
 
 impl Audience {
@@ -90,11 +90,12 @@ impl Audience {
         let of = PostRef { author: self.posts[&post].author.0, post };
         match self.shares.get_mut(&(author, post)) {
             None => {
-                self.shares.insert((author, post), Shared { begun: Fate::Unknown, ended: None });
+                self.shares
+                    .insert((author, post), ShareModel { begun: Fate::Unknown, ended: None });
                 self.pending.begin(client, Operation::Share(author, post));
                 Some(Call::command(&author, &AddShare { of }))
             }
-            Some(shared @ Shared { begun: Fate::Done, ended: None }) => {
+            Some(shared @ ShareModel { begun: Fate::Done, ended: None }) => {
                 shared.ended = Some(Fate::Unknown);
                 self.pending.begin(client, Operation::Unshare(author, post));
                 Some(Call::command(&author, &RemoveShare { post }))
@@ -201,10 +202,10 @@ impl Workload for Audience {
                 self.follows.insert((author, reader), fate);
             }
             Operation::Share(author, post) => {
-                self.shares.insert((author, post), Shared { begun: fate, ended: None });
+                self.shares.insert((author, post), ShareModel { begun: fate, ended: None });
             }
             Operation::Unshare(author, post) => {
-                self.shares.insert((author, post), Shared { begun: fate, ended: Some(fate) });
+                self.shares.insert((author, post), ShareModel { begun: fate, ended: Some(fate) });
             }
         }
         Ok(())

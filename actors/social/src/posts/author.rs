@@ -142,7 +142,7 @@ impl Table for CommentArchive {
 }
 
 /// How a post comes to the author's followers.
-enum Reach {
+enum PostDistribution {
     /// The author delivers it.
     Inline,
     /// The fan-out delivers it.
@@ -332,12 +332,12 @@ impl Author {
         let author = cx.key().0;
         cx.send(&FeedId(author), deliver);
         match self.reach(cx) {
-            Reach::Inline => notify(deliver, cx),
-            Reach::Spread => {
+            PostDistribution::Inline => notify(deliver, cx),
+            PostDistribution::Spread => {
                 self.spread = !probe::mutant!(FanOutOvertaken);
                 cx.send(&FanOutId(author), spread);
             }
-            Reach::Pull => self.leave_to_pull(author, post, cx),
+            PostDistribution::Pull => self.leave_to_pull(author, post, cx),
         }
     }
 
@@ -365,9 +365,9 @@ impl Author {
             return;
         }
         match self.reach(cx) {
-            Reach::Inline => notify(change, cx),
+            PostDistribution::Inline => notify(change, cx),
             // Behind its delivery, which may still be under way.
-            Reach::Spread | Reach::Pull => cx.send(&FanOutId(author), spread),
+            PostDistribution::Spread | PostDistribution::Pull => cx.send(&FanOutId(author), spread),
         }
     }
 
@@ -379,13 +379,13 @@ impl Author {
         }
     }
 
-    fn reach(&self, cx: &Context<'_, Self>) -> Reach {
+    fn reach(&self, cx: &Context<'_, Self>) -> PostDistribution {
         if u64::from(self.follower_count) > cx.setting::<PullAboveFollowers>() {
-            Reach::Pull
+            PostDistribution::Pull
         } else if self.spread || self.follower_count > FOLLOWERS_INLINE_MAX {
-            Reach::Spread
+            PostDistribution::Spread
         } else {
-            Reach::Inline
+            PostDistribution::Inline
         }
     }
 

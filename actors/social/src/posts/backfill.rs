@@ -44,7 +44,7 @@ impl Handle<MeasureGap> for Author {
     fn handle(&mut self, asked: MeasureGap, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let MeasureGap { follower, asked } = asked;
         let is_known = cx.get::<Followers>(&follower).is_some();
-        let newest = is_known.then(|| newest(cx));
+        let newest = is_known.then(|| newest_id(cx));
         cx.send(&FeedId(follower), &GapMeasured { author: cx.key().0, asked, newest });
         Ok(())
     }
@@ -59,7 +59,7 @@ impl Answer<PostIds> for Author {
 }
 
 /// The newest post or share, or [`PostId::MIN`].
-fn newest(view: &Context<'_, Author>) -> PostId {
+fn newest_id(view: &Context<'_, Author>) -> PostId {
     before(&PostId::MAX, 1, view).first().map_or(PostId::MIN, |(post, ())| *post)
 }
 

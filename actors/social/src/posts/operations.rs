@@ -17,7 +17,7 @@ use crate::posts::api::{
 use crate::posts::card::make_cards;
 use crate::posts::index::locate;
 use crate::posts::new_post::NewPost;
-use crate::posts::pages::Wanted;
+use crate::posts::pages::PostPageRequest;
 use crate::reactions::api::{Engagement, check_root, engagement_of};
 
 /// Publishes a post or a comment, and returns it. A post comes into the feeds of its author and of all followers. An answer
@@ -173,7 +173,7 @@ impl Operation for ListPosts {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCardsPage, Stop> {
         let Self { author, filter, cursor, limit } = *self;
-        let wanted = Wanted { author, before: cursor, limit };
+        let wanted = PostPageRequest { author, before: cursor, limit };
         if filter != PostFilter::Pinned {
             cx.ask(&author, &Profile {})??;
         }

@@ -11,13 +11,13 @@ use crate::posts::api::{Attachment, AuthorId, Authors, PostId, Posts, PostsPage}
 pub(super) const PAGES_READ_MAX: usize = 10;
 
 /// Request for a page of an author's posts.
-pub(super) struct Wanted {
+pub(super) struct PostPageRequest {
     pub(super) author: UserId,
     pub(super) before: Option<PostId>,
     pub(super) limit: PageLimit,
 }
 
-impl Wanted {
+impl PostPageRequest {
     /// Reads the page. What the caller may not read is left out, and made up for by older posts.
     pub(super) fn read<Q>(
         self,

@@ -46,7 +46,7 @@ pub(crate) fn compile(chunk: &str, source: &[u8]) -> Result<(Rc<Code>, usize), S
         other => other.to_string(),
     })?;
     let bytecode = function.dump(false);
-    Ok((Reader(&bytecode[HEADER_BYTES..]).code(&chunk.into()), bytecode.len()))
+    Ok((BytecodeReader(&bytecode[HEADER_BYTES..]).code(&chunk.into()), bytecode.len()))
 }
 
 fn check_size(source: &[u8]) -> Result<(), String> {
@@ -65,9 +65,9 @@ fn check_size(source: &[u8]) -> Result<(), String> {
 }
 
 /// Reader of bytecode from this process's own compiler, which is well-formed and in the machine's byte order.
-struct Reader<'a>(&'a [u8]);
+struct BytecodeReader<'a>(&'a [u8]);
 
-impl Reader<'_> {
+impl BytecodeReader<'_> {
     fn code(&mut self, chunk: &Rc<str>) -> Rc<Code> {
         let (_source, _first_line, _last_line) = (self.text(), self.word(), self.word());
         let [upvalues, parameters, variadic, registers] = self.take();

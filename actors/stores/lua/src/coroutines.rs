@@ -30,7 +30,7 @@ pub(crate) static FUNCTIONS: &[Native] = &[
 ];
 
 pub(crate) enum Coroutine {
-    Suspended(Box<Saved>),
+    Suspended(Box<SavedCoroutine>),
     /// It runs, or has resumed another one.
     Active,
     Dead,
@@ -38,7 +38,7 @@ pub(crate) enum Coroutine {
 
 /// The part of the machine that belongs to a coroutine. Places count from its function, which is all that a new one has.
 #[derive(Default)]
-pub(crate) struct Saved {
+pub(crate) struct SavedCoroutine {
     stack: Vec<Value>,
     frames: Vec<Frame>,
     /// They are closed meanwhile, since closures may be called from elsewhere.
@@ -49,7 +49,7 @@ pub(crate) struct Saved {
 
 /// The innermost active coroutine.
 #[derive(Clone, Copy)]
-pub(crate) struct Running {
+pub(crate) struct ActiveCoroutine {
     id: usize,
     /// The place of its function on the stack.
     start: usize,
@@ -60,7 +60,7 @@ pub(crate) struct Running {
 impl Coroutine {
     pub(crate) fn bytes(&self) -> usize {
         let Self::Suspended(it) = self else { return 0 };
-        size_of::<Saved>()
+        size_of::<SavedCoroutine>()
             + size_of_val(&*it.stack)
             + size_of_val(&*it.frames)
             + size_of_val(&*it.open_upvalues)
@@ -79,7 +79,7 @@ fn create(vm: &mut Machine<'_>, it: &Arguments) -> Outcome<usize> {
     if !vm.is_lua_function(&it.get(0)) {
         return Err(it.bad(vm, 0, "Lua function expected"));
     }
-    let saved = Box::new(Saved { stack: vec![it.get(0)], ..Saved::default() });
+    let saved = Box::new(SavedCoroutine { stack: vec![it.get(0)], ..SavedCoroutine::default() });
     Ok(vm.closures.add(Closure::Coroutine(Coroutine::Suspended(saved)), &vm.meter)?)
 }
 
@@ -105,7 +105,7 @@ impl Machine<'_> {
 
     /// Takes the running coroutine off the stack, and leaves the arguments of the `yield` at `place` as its results.
     pub(crate) fn suspend(&mut self, place: usize, wanted: Option<usize>) -> Outcome<()> {
-        let Running { id, start, .. } = self.running.expect("it can yield");
+        let ActiveCoroutine { id, start, .. } = self.running.expect("it can yield");
         let own = self.open_upvalues.partition_point(|(at, _)| *at < start);
         let open_upvalues =
             self.open_upvalues[own..].iter().map(|(at, id)| (at - start, *id)).collect();
@@ -116,7 +116,7 @@ impl Machine<'_> {
             .map(|it| Frame { place: it.place - start, base: it.base - start, ..it })
             .collect();
         let suspended =
-            Coroutine::Suspended(Box::new(Saved { stack, frames, open_upvalues, wanted }));
+            Coroutine::Suspended(Box::new(SavedCoroutine { stack, frames, open_upvalues, wanted }));
         self.meter.reserve(suspended.bytes())?;
         *self.coroutine(id) = suspended;
         Ok(())
@@ -135,7 +135,7 @@ impl Machine<'_> {
         self.charge(20 + saved.stack.len() + arguments.len())?;
 
         let start = self.stack.len();
-        let outer = self.running.replace(Running { id, start, nesting: self.nesting + 1 });
+        let outer = self.running.replace(ActiveCoroutine { id, start, nesting: self.nesting + 1 });
         let outcome = self.catch(|vm| vm.nested(|vm| vm.restore(saved, arguments)))?;
         self.running = outer;
         if let ended @ Coroutine::Active = self.coroutine(id) {
@@ -145,7 +145,7 @@ impl Machine<'_> {
     }
 
     /// Puts a coroutine on the stack. `values` are the arguments of its function, or the results of its `yield`.
-    fn restore(&mut self, saved: Saved, values: &[Value]) -> Outcome<()> {
+    fn restore(&mut self, saved: SavedCoroutine, values: &[Value]) -> Outcome<()> {
         let start = self.stack.len();
         let place = start + saved.stack.len();
         self.stack.extend(saved.stack);

@@ -14,7 +14,7 @@ static FUNCTIONS: &[Native] = &[("log", redis::log), ("register_function", regis
 
 /// Arguments of `redis.register_function`.
 #[derive(Default)]
-struct Registration {
+struct FunctionRegistration {
     name: Option<Text>,
     callback: Option<Value>,
     description: Option<Text>,
@@ -50,10 +50,10 @@ fn register(vm: &mut Machine<'_>, it: &Arguments) -> Results {
             let message = "calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).";
             return Err(refuse(vm, message));
         }
-        [name, callback] => Registration {
+        [name, callback] => FunctionRegistration {
             name: Some(text(vm, name, "first argument")?),
             callback: Some(function(vm, callback, "second argument")?),
-            ..Registration::default()
+            ..FunctionRegistration::default()
         },
         _ => return Err(refuse(vm, "wrong number of arguments to redis.register_function")),
     };
@@ -75,8 +75,8 @@ fn register(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     Ok(Vec::new())
 }
 
-fn named(vm: &mut Machine<'_>, table: TableId) -> Outcome<Registration> {
-    let (mut given, mut position) = (Registration::default(), 0);
+fn named(vm: &mut Machine<'_>, table: TableId) -> Outcome<FunctionRegistration> {
+    let (mut given, mut position) = (FunctionRegistration::default(), 0);
     while let Some((key, value)) = vm.pair(table, &mut position)? {
         match &*text(vm, &key, "named argument key given")? {
             b"function_name" => {

@@ -36,7 +36,7 @@ static FUNCTIONS: &[Native] = &[
 
 #[derive(Clone, Copy)]
 #[expect(clippy::struct_excessive_bools, reason = "cjson has these switches")]
-pub(crate) struct Settings {
+pub(crate) struct CjsonSettings {
     pub(crate) decode_depth: i64,
     /// Infinity, NaN, hexadecimal numbers and the like.
     pub(crate) decodes_invalid: bool,
@@ -52,7 +52,7 @@ pub(crate) struct Settings {
     sparse_safe: i64,
 }
 
-impl Default for Settings {
+impl Default for CjsonSettings {
     fn default() -> Self {
         Self {
             decode_depth: DEPTH_MAX,
@@ -90,7 +90,7 @@ fn new(vm: &mut Machine<'_>, _: &Arguments) -> Results {
 fn switch(
     vm: &mut Machine<'_>,
     it: &Arguments,
-    setting: fn(&mut Settings) -> &mut bool,
+    setting: fn(&mut CjsonSettings) -> &mut bool,
 ) -> Outcome<Value> {
     match it.get(0) {
         Value::Nil => {}
@@ -108,7 +108,7 @@ fn limit(
     it: &Arguments,
     index: usize,
     range: RangeInclusive<i64>,
-    setting: fn(&mut Settings) -> &mut i64,
+    setting: fn(&mut CjsonSettings) -> &mut i64,
 ) -> Outcome<Value> {
     let old = *setting(&mut vm.json);
     let new = it.integer_or(vm, index, old)?;
@@ -165,7 +165,7 @@ fn array_length(vm: &Machine<'_>, table: TableId) -> Outcome<i64> {
         let Some(index) = array_index(&key) else { return Ok(0) };
         (count, length) = (count + 1, length.max(index as i64 + 1));
     }
-    let Settings { sparse_ratio, sparse_safe, converts_sparse, .. } = vm.json;
+    let CjsonSettings { sparse_ratio, sparse_safe, converts_sparse, .. } = vm.json;
     match sparse_ratio > 0 && length > sparse_safe.max(count * sparse_ratio) {
         true if converts_sparse => Ok(0),
         true => Err(refuse(vm, &table.into(), "excessively sparse array")),

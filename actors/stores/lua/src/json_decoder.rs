@@ -18,7 +18,7 @@ pub(crate) const ESCAPES: [(u8, u8); 8] = [
     (b't', b'\t'),
 ];
 
-enum Token {
+enum JsonToken {
     /// One of `{}[]:,`.
     Mark(u8),
     Scalar(Value),
@@ -44,17 +44,17 @@ pub(crate) fn decode(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let first = decoder.token()?;
     let value = decoder.value(first, 1)?;
     match decoder.token()? {
-        Token::End => one(value),
+        JsonToken::End => one(value),
         other => Err(decoder.expected("the end", &other)),
     }
 }
 
 impl Decoder<'_, '_> {
-    fn value(&mut self, first: Token, depth: i64) -> Outcome<Value> {
+    fn value(&mut self, first: JsonToken, depth: i64) -> Outcome<Value> {
         let (end, after_item) = match first {
-            Token::Scalar(value) => return Ok(value),
-            Token::Mark(b'[') => (b']', "comma or array end"),
-            Token::Mark(b'{') => (b'}', "comma or object end"),
+            JsonToken::Scalar(value) => return Ok(value),
+            JsonToken::Mark(b'[') => (b']', "comma or array end"),
+            JsonToken::Mark(b'{') => (b'}', "comma or object end"),
             other => return Err(self.expected("value", &other)),
         };
         if depth > self.vm.json.decode_depth.min(DEPTH_MAX) {
@@ -63,7 +63,7 @@ impl Decoder<'_, '_> {
             return Err(self.vm.error(text));
         }
         let (table, mut token, mut count) = (self.vm.new_table()?, self.token()?, 0usize);
-        if matches!(token, Token::Mark(it) if it == end) {
+        if matches!(token, JsonToken::Mark(it) if it == end) {
             return Ok(table.into());
         }
         loop {
@@ -73,34 +73,34 @@ impl Decoder<'_, '_> {
             let value = self.value(first, depth + 1)?;
             self.vm.set(table, key, value)?;
             token = match self.token()? {
-                Token::Mark(b',') => self.token()?,
-                Token::Mark(it) if it == end => return Ok(table.into()),
+                JsonToken::Mark(b',') => self.token()?,
+                JsonToken::Mark(it) if it == end => return Ok(table.into()),
                 other => return Err(self.expected(after_item, &other)),
             };
         }
     }
 
     /// Takes the colon too.
-    fn key(&mut self, token: Token) -> Outcome<Value> {
-        let Token::Scalar(key @ Value::Text(_)) = token else {
+    fn key(&mut self, token: JsonToken) -> Outcome<Value> {
+        let JsonToken::Scalar(key @ Value::Text(_)) = token else {
             return Err(self.expected("object key string", &token));
         };
         match self.token()? {
-            Token::Mark(b':') => Ok(key),
+            JsonToken::Mark(b':') => Ok(key),
             other => Err(self.expected("colon", &other)),
         }
     }
 
-    fn token(&mut self) -> Outcome<Token> {
+    fn token(&mut self) -> Outcome<JsonToken> {
         self.vm.charge(4)?;
         let rest = self.text[self.at..].trim_ascii_start();
         self.token_at = self.text.len() - rest.len();
         self.at = self.token_at + usize::from(!rest.is_empty());
         match rest.first() {
-            None => return Ok(Token::End),
+            None => return Ok(JsonToken::End),
             Some(b'"') => return self.string(),
             Some(mark @ (b'{' | b'}' | b'[' | b']' | b':' | b',')) => {
-                return Ok(Token::Mark(*mark));
+                return Ok(JsonToken::Mark(*mark));
             }
             Some(_) => {}
         }
@@ -109,19 +109,21 @@ impl Decoder<'_, '_> {
         self.at = self.token_at + word.len();
         let is_lenient = self.vm.json.decodes_invalid;
         Ok(match word {
-            b"true" | b"false" => Token::Scalar((word == b"true").into()),
-            b"null" => Token::Scalar(Value::Null),
+            b"true" | b"false" => JsonToken::Scalar((word == b"true").into()),
+            b"null" => JsonToken::Scalar(Value::Null),
             _ => match number::parse(word, &self.vm.meter) {
                 Some(number) if word[0] != b'.' && (is_lenient || is_strict(word)) => {
-                    Token::Scalar(number.into())
+                    JsonToken::Scalar(number.into())
                 }
-                _ if matches!(word, [b'-' | b'0'..=b'9', ..]) => Token::Invalid("invalid number"),
-                _ => Token::Invalid("invalid token"),
+                _ if matches!(word, [b'-' | b'0'..=b'9', ..]) => {
+                    JsonToken::Invalid("invalid number")
+                }
+                _ => JsonToken::Invalid("invalid token"),
             },
         })
     }
 
-    fn string(&mut self) -> Outcome<Token> {
+    fn string(&mut self) -> Outcome<JsonToken> {
         let mut out = self.vm.buffer()?;
         let problem = loop {
             let rest = &self.text[self.at..];
@@ -132,7 +134,7 @@ impl Decoder<'_, '_> {
             match rest[plain..] {
                 [b'"', ..] => {
                     self.at += 1;
-                    return Ok(Token::Scalar(out.into()));
+                    return Ok(JsonToken::Scalar(out.into()));
                 }
                 [b'\\', b'u', ..] => {
                     let Some(it) = unicode(&rest[plain..]) else {
@@ -151,23 +153,23 @@ impl Decoder<'_, '_> {
             }
         };
         self.token_at = self.at;
-        Ok(Token::Invalid(problem))
+        Ok(JsonToken::Invalid(problem))
     }
 
-    fn expected(&self, what: &str, token: &Token) -> Fault {
+    fn expected(&self, what: &str, token: &JsonToken) -> Fault {
         let found = match token {
-            Token::Mark(b'{') => "T_OBJ_BEGIN",
-            Token::Mark(b'}') => "T_OBJ_END",
-            Token::Mark(b'[') => "T_ARR_BEGIN",
-            Token::Mark(b']') => "T_ARR_END",
-            Token::Mark(b':') => "T_COLON",
-            Token::Mark(_) => "T_COMMA",
-            Token::Scalar(Value::Text(_)) => "T_STRING",
-            Token::Scalar(Value::Number(_)) => "T_NUMBER",
-            Token::Scalar(Value::Boolean(_)) => "T_BOOLEAN",
-            Token::Scalar(_) => "T_NULL",
-            Token::End => "T_END",
-            Token::Invalid(problem) => problem,
+            JsonToken::Mark(b'{') => "T_OBJ_BEGIN",
+            JsonToken::Mark(b'}') => "T_OBJ_END",
+            JsonToken::Mark(b'[') => "T_ARR_BEGIN",
+            JsonToken::Mark(b']') => "T_ARR_END",
+            JsonToken::Mark(b':') => "T_COLON",
+            JsonToken::Mark(_) => "T_COMMA",
+            JsonToken::Scalar(Value::Text(_)) => "T_STRING",
+            JsonToken::Scalar(Value::Number(_)) => "T_NUMBER",
+            JsonToken::Scalar(Value::Boolean(_)) => "T_BOOLEAN",
+            JsonToken::Scalar(_) => "T_NULL",
+            JsonToken::End => "T_END",
+            JsonToken::Invalid(problem) => problem,
         };
         let at = self.token_at + 1;
         self.vm.error(format!("Expected {what} but found {found} at character {at}"))

@@ -65,4 +65,4 @@ mod value;
 
 pub use api::{Function, Host, Run, Stop, load_library, run, sha1_hex};
 pub use meter::MEMORY_BYTES_MAX;
-pub use programs::{Kind, Program};
+pub use programs::{Program, SourceKind};

@@ -9,7 +9,7 @@ use crate::arena::Arena;
 use crate::arguments::{Arguments, Results};
 use crate::collector::Collector;
 use crate::compile::Code;
-use crate::coroutines::{Coroutine, Running};
+use crate::coroutines::{ActiveCoroutine, Coroutine};
 use crate::meter::{Buffer, Meter};
 use crate::table::Table;
 use crate::value::{Native, TableId, Text, Value};
@@ -56,9 +56,9 @@ pub(crate) struct Machine<'a> {
     pub(crate) globals: TableId,
     pub(crate) string_metatable: Option<TableId>,
     pub(crate) random: u64,
-    pub(crate) redis: redis::State,
-    pub(crate) json: json::Settings,
-    pub(crate) running: Option<Running>,
+    pub(crate) redis: redis::RedisLibraryState,
+    pub(crate) json: json::CjsonSettings,
+    pub(crate) running: Option<ActiveCoroutine>,
     pub(crate) nesting: usize,
     /// How many frames there were at the innermost call from Rust.
     pub(crate) floor: usize,
@@ -82,7 +82,7 @@ pub(crate) enum Closure {
     /// A coroutine. Called, it is the function of `coroutine.wrap`.
     Coroutine(Coroutine),
     /// A function of `cjson.new`, with the settings of its instance.
-    Json(&'static Native, Rc<Cell<json::Settings>>),
+    Json(&'static Native, Rc<Cell<json::CjsonSettings>>),
     /// The iterator of `string.gmatch`.
     Matches {
         subject: Text,
@@ -130,8 +130,8 @@ impl<'a> Machine<'a> {
             globals: TableId(0),
             string_metatable: None,
             random: seed,
-            redis: redis::State::default(),
-            json: json::Settings::default(),
+            redis: redis::RedisLibraryState::default(),
+            json: json::CjsonSettings::default(),
             running: None,
             nesting: 0,
             floor: 0,

@@ -10,11 +10,11 @@ const PATTERN_BYTES_MAX: usize = 32 << 10;
 const CAPTURES_MAX: usize = 32;
 
 pub(crate) struct Pattern<'a> {
-    items: Vec<Item<'a>>,
+    items: Vec<PatternItem<'a>>,
     pub(crate) is_anchored: bool,
     /// Of the last match.
     pub(crate) captures: Vec<Capture>,
-    choices: Vec<Choice>,
+    choices: Vec<BacktrackPoint>,
 }
 
 #[derive(Clone)]
@@ -24,7 +24,7 @@ pub(crate) enum Capture {
 }
 
 #[derive(Clone, Copy)]
-enum Item<'a> {
+enum PatternItem<'a> {
     One(Class<'a>),
     /// As many as possible, up to the number.
     Greedy(Class<'a>, usize),
@@ -51,7 +51,7 @@ enum Class<'a> {
 }
 
 /// A repetition that can be tried with another count: it began at `start`, and now ends at `end`.
-struct Choice {
+struct BacktrackPoint {
     item: usize,
     start: usize,
     end: usize,
@@ -75,40 +75,40 @@ impl<'a> Pattern<'a> {
             let count = self.captures.len();
             let (item, length) = match *rest {
                 [b'(', ..] if count == CAPTURES_MAX => return Err("too many captures"),
-                [b'(', b')', ..] => (Item::Position(count), 2),
+                [b'(', b')', ..] => (PatternItem::Position(count), 2),
                 [b'(', ..] => {
                     open.push(count);
-                    (Item::Open(count), 1)
+                    (PatternItem::Open(count), 1)
                 }
-                [b')', ..] => (Item::Close(open.pop().ok_or("invalid pattern capture")?), 1),
-                [b'$'] => (Item::End, 1),
-                [b'%', b'b', first, last, ..] => (Item::Balanced(first, last), 4),
+                [b')', ..] => (PatternItem::Close(open.pop().ok_or("invalid pattern capture")?), 1),
+                [b'$'] => (PatternItem::End, 1),
+                [b'%', b'b', first, last, ..] => (PatternItem::Balanced(first, last), 4),
                 [b'%', b'b', ..] => return Err("unbalanced pattern"),
                 [b'%', b'f', b'[', ..] => {
                     let (class, length) = Class::read(&rest[2..])?;
-                    (Item::Frontier(class), 2 + length)
+                    (PatternItem::Frontier(class), 2 + length)
                 }
                 [b'%', b'f', ..] => return Err("missing '[' after '%f' in pattern"),
                 [b'%', digit @ b'0'..=b'9', ..] => {
                     let index = usize::from(digit - b'0').checked_sub(1);
                     let index = index.filter(|it| *it < count && !open.contains(it));
-                    (Item::Again(index.ok_or("invalid capture index")?), 2)
+                    (PatternItem::Again(index.ok_or("invalid capture index")?), 2)
                 }
                 _ => {
                     let (class, length) = Class::read(rest)?;
                     match rest.get(length) {
-                        Some(b'?') => (Item::Greedy(class, 1), length + 1),
-                        Some(b'*') => (Item::Greedy(class, usize::MAX), length + 1),
+                        Some(b'?') => (PatternItem::Greedy(class, 1), length + 1),
+                        Some(b'*') => (PatternItem::Greedy(class, usize::MAX), length + 1),
                         Some(b'+') => {
-                            self.items.push(Item::One(class));
-                            (Item::Greedy(class, usize::MAX), length + 1)
+                            self.items.push(PatternItem::One(class));
+                            (PatternItem::Greedy(class, usize::MAX), length + 1)
                         }
-                        Some(b'-') => (Item::Lazy(class), length + 1),
-                        _ => (Item::One(class), length),
+                        Some(b'-') => (PatternItem::Lazy(class), length + 1),
+                        _ => (PatternItem::One(class), length),
                     }
                 }
             };
-            if matches!(item, Item::Open(_) | Item::Position(_)) {
+            if matches!(item, PatternItem::Open(_) | PatternItem::Position(_)) {
                 self.captures.push(Capture::Position(0));
             }
             self.items.push(item);
@@ -158,39 +158,39 @@ impl<'a> Pattern<'a> {
     ) -> Outcome<Option<usize>> {
         let mut end = at;
         match self.items[item] {
-            Item::One(class) => return Ok(class.is_at(vm, text, at)?.then_some(at + 1)),
-            Item::Greedy(class, most) => {
+            PatternItem::One(class) => return Ok(class.is_at(vm, text, at)?.then_some(at + 1)),
+            PatternItem::Greedy(class, most) => {
                 while end - at < most && class.is_at(vm, text, end)? {
                     end += 1;
                 }
-                self.choices.push(Choice { item, start: at, end });
+                self.choices.push(BacktrackPoint { item, start: at, end });
             }
-            Item::Lazy(_) => self.choices.push(Choice { item, start: at, end }),
-            Item::Open(index) => self.captures[index] = Capture::Text(at..at),
-            Item::Close(index) => {
+            PatternItem::Lazy(_) => self.choices.push(BacktrackPoint { item, start: at, end }),
+            PatternItem::Open(index) => self.captures[index] = Capture::Text(at..at),
+            PatternItem::Close(index) => {
                 if let Capture::Text(range) = &mut self.captures[index] {
                     range.end = at;
                 }
             }
-            Item::Position(index) => self.captures[index] = Capture::Position(at),
-            Item::Again(index) => {
+            PatternItem::Position(index) => self.captures[index] = Capture::Position(at),
+            PatternItem::Again(index) => {
                 let Capture::Text(range) = self.captures[index].clone() else { return Ok(None) };
                 vm.charge(range.len() / 16)?;
                 end += range.len();
                 return Ok(text[at..].starts_with(&text[range]).then_some(end));
             }
-            Item::Balanced(first, last) => {
+            PatternItem::Balanced(first, last) => {
                 let length = balanced(&text[at..], first, last);
                 vm.charge(length.unwrap_or_else(|scanned| scanned) / 2)?;
                 return Ok(length.ok().map(|it| at + it));
             }
-            Item::Frontier(class) => {
+            PatternItem::Frontier(class) => {
                 let [before, here] = [at.checked_sub(1), Some(at)]
                     .map(|at| [at.and_then(|at| text.get(at).copied()).unwrap_or(0)]);
                 let is_edge = !class.is_at(vm, &before, 0)? && class.is_at(vm, &here, 0)?;
                 return Ok(is_edge.then_some(at));
             }
-            Item::End => return Ok((at == text.len()).then_some(at)),
+            PatternItem::End => return Ok((at == text.len()).then_some(at)),
         }
         Ok(Some(end))
     }
@@ -199,8 +199,8 @@ impl<'a> Pattern<'a> {
     fn backtrack(&mut self, vm: &Machine<'_>, text: &[u8]) -> Outcome<Option<(usize, usize)>> {
         while let Some(choice) = self.choices.last_mut() {
             match self.items[choice.item] {
-                Item::Greedy(..) if choice.end > choice.start => choice.end -= 1,
-                Item::Lazy(class) if class.is_at(vm, text, choice.end)? => choice.end += 1,
+                PatternItem::Greedy(..) if choice.end > choice.start => choice.end -= 1,
+                PatternItem::Lazy(class) if class.is_at(vm, text, choice.end)? => choice.end += 1,
                 _ => {
                     self.choices.pop();
                     continue;

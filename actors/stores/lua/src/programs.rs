@@ -14,7 +14,7 @@ const PROGRAM_BYTES: usize = 128;
 
 /// Whether a source is a script or a library.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Kind {
+pub enum SourceKind {
     /// A script of `EVAL`.
     Script,
     /// A library of `FUNCTION LOAD`.
@@ -33,13 +33,13 @@ pub struct Program {
 
 /// Programs by the SHA-1 of their sources. A full cache is emptied.
 #[derive(Default)]
-struct Cache {
-    entries: BTreeMap<(Kind, String), Rc<Program>>,
+struct ProgramCache {
+    entries: BTreeMap<(SourceKind, String), Rc<Program>>,
     bytes: usize,
 }
 
 thread_local! {
-    static CACHE: RefCell<Cache> = RefCell::default();
+    static CACHE: RefCell<ProgramCache> = RefCell::default();
 }
 
 impl Program {
@@ -49,7 +49,7 @@ impl Program {
     ///
     /// The error for the client, with its code.
     pub fn cached(
-        kind: Kind,
+        kind: SourceKind,
         sha1: &str,
         source: impl FnOnce() -> Vec<u8>,
     ) -> Result<Rc<Self>, String> {
@@ -58,8 +58,8 @@ impl Program {
             return Ok(program);
         }
         let program = Rc::new(match kind {
-            Kind::Script => Self::script(sha1, &source())?,
-            Kind::Library => Self::library(&source())?,
+            SourceKind::Script => Self::script(sha1, &source())?,
+            SourceKind::Library => Self::library(&source())?,
         });
         CACHE.with_borrow_mut(|it| it.insert(key, &program));
         Ok(program)
@@ -80,8 +80,8 @@ impl Program {
     }
 }
 
-impl Cache {
-    fn insert(&mut self, key: (Kind, String), program: &Rc<Program>) {
+impl ProgramCache {
+    fn insert(&mut self, key: (SourceKind, String), program: &Rc<Program>) {
         let flag_bytes: usize = program.flags.iter().flatten().map(String::len).sum();
         let bytes = PROGRAM_BYTES + program.bytes + program.name.len() + flag_bytes;
         if self.bytes + bytes > BYTES_MAX {

@@ -59,7 +59,7 @@ pub(crate) static FUNCTIONS: &[Native] = &[
 ];
 
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct RedisLibraryState {
     /// That of `redis.setresp`.
     pub(crate) protocol: Protocol,
     /// The body of a library is running.

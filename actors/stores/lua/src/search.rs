@@ -10,7 +10,7 @@ use crate::strings::offset;
 use crate::value::Value;
 
 /// A match, and what it was found in.
-struct Found<'a> {
+struct PatternMatch<'a> {
     text: &'a [u8],
     range: Range<usize>,
     captures: &'a [Capture],
@@ -29,7 +29,8 @@ pub(crate) fn find(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let Some(range) = pattern.find(vm, &text, start)? else { return one(Value::Nil) };
     let mut results = bounds(&range);
     if !pattern.captures.is_empty() {
-        results.extend(Found { text: &text, range, captures: &pattern.captures }.values(vm)?);
+        results
+            .extend(PatternMatch { text: &text, range, captures: &pattern.captures }.values(vm)?);
     }
     Ok(results)
 }
@@ -57,7 +58,7 @@ pub(crate) fn capture(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (text, pattern) = (it.text(vm, 0)?, it.text(vm, 1)?);
     let mut pattern = Pattern::parse(vm, &pattern)?;
     match pattern.find(vm, &text, offset(&text, it.integer_or(vm, 2, 1)?))? {
-        Some(range) => Found { text: &text, range, captures: &pattern.captures }.values(vm),
+        Some(range) => PatternMatch { text: &text, range, captures: &pattern.captures }.values(vm),
         None => one(Value::Nil),
     }
 }
@@ -80,7 +81,7 @@ pub(crate) fn next_match(vm: &mut Machine<'_>, id: usize) -> Results {
     let mut parsed = Pattern::parse(vm, &pattern)?;
     let Some(range) = parsed.find(vm, &subject, *start)? else { return Ok(Vec::new()) };
     let start = range.end + usize::from(range.is_empty());
-    let values = Found { text: &subject, range, captures: &parsed.captures }.values(vm);
+    let values = PatternMatch { text: &subject, range, captures: &parsed.captures }.values(vm);
     vm.closures[id] = Closure::Matches { subject, pattern, start };
     values
 }
@@ -100,14 +101,14 @@ pub(crate) fn replace(vm: &mut Machine<'_>, it: &Arguments) -> Results {
         vm.charge(4)?;
         out.push(&text[copied..range.start])?;
         (copied, start, count) = (range.end, range.end + usize::from(range.is_empty()), count + 1);
-        let found = Found { text: &text, range, captures: &pattern.captures };
+        let found = PatternMatch { text: &text, range, captures: &pattern.captures };
         found.substitute(vm, &replacement, &mut out)?;
     }
     out.push(&text[copied..])?;
     Ok(vec![out.into(), count.into()])
 }
 
-impl Found<'_> {
+impl PatternMatch<'_> {
     /// The captures, or the whole match if there is none.
     fn values(&self, vm: &Machine<'_>) -> Results {
         (0..self.captures.len().max(1)).map(|index| self.value(vm, index)).collect()

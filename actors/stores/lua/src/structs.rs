@@ -10,26 +10,31 @@ const INTEGER_BYTES_MAX: usize = 32;
 pub(crate) static FUNCTIONS: &[Native] = &[("pack", pack), ("size", size), ("unpack", unpack)];
 
 /// The rest of a format, and what its options have set.
-struct Format<'a> {
+struct StructFormat<'a> {
     rest: &'a [u8],
     is_big_endian: bool,
     alignment: usize,
 }
 
-struct Field {
+struct StructField {
     letter: u8,
     size: usize,
     /// Bytes before it, for alignment.
     padding: usize,
 }
 
-impl<'a> Format<'a> {
+impl<'a> StructFormat<'a> {
     fn new(rest: &'a [u8]) -> Self {
         Self { rest, is_big_endian: false, alignment: 1 }
     }
 
     /// The next field, which comes after `offset` bytes.
-    fn next(&mut self, vm: &Machine<'_>, it: &Arguments, offset: usize) -> Outcome<Option<Field>> {
+    fn next(
+        &mut self,
+        vm: &Machine<'_>,
+        it: &Arguments,
+        offset: usize,
+    ) -> Outcome<Option<StructField>> {
         while let Some(&letter) = self.rest.split_off_first() {
             vm.charge(4)?;
             let size = match letter {
@@ -53,7 +58,7 @@ impl<'a> Format<'a> {
             };
             let alignment = if letter == b'c' { 1 } else { size.clamp(1, self.alignment) };
             let padding = offset.next_multiple_of(alignment) - offset;
-            return Ok(Some(Field { letter, size, padding }));
+            return Ok(Some(StructField { letter, size, padding }));
         }
         Ok(None)
     }
@@ -93,8 +98,8 @@ impl<'a> Format<'a> {
 
 fn pack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (text, mut out, mut index) = (it.text(vm, 0)?, vm.buffer()?, 0);
-    let mut format = Format::new(&text);
-    while let Some(Field { letter, size, padding }) = format.next(vm, it, out.len())? {
+    let mut format = StructFormat::new(&text);
+    while let Some(StructField { letter, size, padding }) = format.next(vm, it, out.len())? {
         out.repeat(&[0], padding)?;
         index += usize::from(letter != b'x');
         match letter {
@@ -124,7 +129,7 @@ fn pack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 
 fn size(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (text, mut total) = (it.text(vm, 0)?, 0);
-    let mut format = Format::new(&text);
+    let mut format = StructFormat::new(&text);
     while let Some(field) = format.next(vm, it, total)? {
         if field.size == 0 && matches!(field.letter, b'c' | b's') {
             return Err(it.bad(vm, 0, "options 'c0' - 's' have undefined sizes"));
@@ -138,8 +143,8 @@ fn unpack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (text, data, mut values) = (it.text(vm, 0)?, it.text(vm, 1)?, Vec::new());
     let at = usize::try_from(it.integer_or(vm, 2, 1)? - 1).ok();
     let mut at = at.ok_or_else(|| it.bad(vm, 2, "offset must be 1 or greater"))?;
-    let mut format = Format::new(&text);
-    while let Some(Field { letter, mut size, padding }) = format.next(vm, it, at)? {
+    let mut format = StructFormat::new(&text);
+    while let Some(StructField { letter, mut size, padding }) = format.next(vm, it, at)? {
         at += padding;
         let too_short = || it.bad(vm, 1, "data string too short");
         let rest = data.get(at..).ok_or_else(too_short)?;
@@ -164,7 +169,7 @@ fn unpack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     Ok(values)
 }
 
-fn read_number(format: &Format<'_>, letter: u8, field: &[u8]) -> Value {
+fn read_number(format: &StructFormat<'_>, letter: u8, field: &[u8]) -> Value {
     let mut bytes = [0; INTEGER_BYTES_MAX];
     bytes[..field.len()].copy_from_slice(field);
     format.reorder(&mut bytes[..field.len()]);

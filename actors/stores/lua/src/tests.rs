@@ -7,7 +7,7 @@ use std::thread;
 
 use resp::{Protocol, Reply};
 
-use crate::{Function, Host, Kind, Program, Run, Stop, load_library, run, sha1_hex};
+use crate::{Function, Host, Program, Run, SourceKind, Stop, load_library, run, sha1_hex};
 
 /// A small part of the budget that a store gives.
 const STEPS: u64 = 20_000_000;
@@ -50,7 +50,7 @@ fn types() -> Vec<Reply> {
     ]
 }
 
-fn compiled(kind: Kind, source: &[u8]) -> Result<Rc<Program>, String> {
+fn compiled(kind: SourceKind, source: &[u8]) -> Result<Rc<Program>, String> {
     Program::cached(kind, &sha1_hex(source), || source.to_vec())
 }
 
@@ -59,7 +59,7 @@ fn input(program: &Program) -> Run<'_> {
 }
 
 fn eval(source: impl AsRef<[u8]>, arguments: &[&[u8]], steps: &mut u64) -> Result<Reply, Stop> {
-    match compiled(Kind::Script, source.as_ref()) {
+    match compiled(SourceKind::Script, source.as_ref()) {
         Ok(script) => run(Run { arguments, ..input(&script) }, steps, &mut Commands::default()),
         Err(error) => Ok(Reply::Error(error)),
     }
@@ -193,7 +193,7 @@ fn long_work_has_yield_points() {
         "local t = {} t[1], t[2] = t, t return t",
     ];
     for source in cases {
-        let script = compiled(Kind::Script, source.as_bytes()).unwrap();
+        let script = compiled(SourceKind::Script, source.as_bytes()).unwrap();
         let mut host = Commands::default();
         assert_eq!(run(input(&script), &mut 200_000, &mut host), Err(Stop::Steps));
         assert!(host.yield_count.get() >= 19, "{source}");
@@ -205,14 +205,17 @@ fn a_source_is_read_again_only_after_the_cache_was_full() {
     let mut read_count = 0;
     for (other_count, expected) in [(0, 1), (1, 1), (30, 2)] {
         for other in 0..other_count {
-            compiled(Kind::Script, format!("return '{other}{}'", " ".repeat(200_000)).as_bytes())
-                .unwrap();
+            compiled(
+                SourceKind::Script,
+                format!("return '{other}{}'", " ".repeat(200_000)).as_bytes(),
+            )
+            .unwrap();
         }
         let read = || {
             read_count += 1;
             b"return 1".to_vec()
         };
-        Program::cached(Kind::Script, "name", read).unwrap();
+        Program::cached(SourceKind::Script, "name", read).unwrap();
         assert_eq!(read_count, expected);
     }
 }
@@ -306,7 +309,8 @@ fn scripts_are_checked() {
         (&jumpy, Err("elseif")),
     ];
     for (source, expected) in cases {
-        match (compiled(Kind::Script, source.as_bytes()).map(|it| it.flags.clone()), expected) {
+        match (compiled(SourceKind::Script, source.as_bytes()).map(|it| it.flags.clone()), expected)
+        {
             (Ok(flags), Ok(it)) => assert_eq!(flags.map(|it| it.join(" ")).as_deref(), it),
             (Err(error), Err(part)) => assert!(error.contains(part), "{error}"),
             other => panic!("{other:?}"),
@@ -320,7 +324,7 @@ fn functions_are_registered_and_called() {
         local count = 0
         redis.register_function('f', function(keys, args) count = count + 1 return {count, keys[1], redis.call('echo', args[1])} end)
         redis.register_function{function_name = 'g', callback = function() return KEYS end, flags = {'no-writes'}, description = 'd'}";
-    let (library, mut host) = (compiled(Kind::Library, source).unwrap(), Commands::default());
+    let (library, mut host) = (compiled(SourceKind::Library, source).unwrap(), Commands::default());
     let functions = load_library(&library, &mut { STEPS }, &mut host).unwrap();
     let g = Function {
         name: "g".into(),
@@ -359,7 +363,7 @@ fn bad_libraries_are_refused() {
         ("name=a\nwhile true do end", "ERR FUNCTION LOAD timeout"),
     ];
     for (rest, expected) in cases {
-        let error = compiled(Kind::Library, format!("#!lua {rest}\n").as_bytes())
+        let error = compiled(SourceKind::Library, format!("#!lua {rest}\n").as_bytes())
             .and_then(|it| load_library(&it, &mut 10_000, &mut Commands::default()))
             .unwrap_err();
         assert!(error.contains(expected), "{error}");
@@ -368,7 +372,7 @@ fn bad_libraries_are_refused() {
 
 /// Runs a script that catches its errors, with the two parts of an input as its arguments.
 fn fuzz_with(name: &'static str, source: &str, seeds: &[&[u8]]) {
-    compiled(Kind::Script, source.as_bytes()).unwrap();
+    compiled(SourceKind::Script, source.as_bytes()).unwrap();
     fuzz::target(name).seeds(seeds).bytes_max(256).growth(4_096).run(|bytes| {
         let parts: Vec<_> = bytes.splitn(2, |it| *it == b'~').collect();
         let reply = eval(source, &parts, &mut 20_000);

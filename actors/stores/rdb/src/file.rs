@@ -38,14 +38,14 @@ pub struct Key {
 
 /// Reads a file. Only its end proves that the items before it were intact.
 pub struct Reader<R> {
-    from: Summed<R>,
+    from: ChecksumReader<R>,
     version: u16,
     database: u64,
     memory_bytes_max: usize,
 }
 
 /// Computes the checksum of what is read through it.
-struct Summed<R>(R, Digest);
+struct ChecksumReader<R>(R, Digest);
 
 /// Writes a file.
 pub struct Writer<W: Write> {
@@ -57,7 +57,7 @@ pub struct Writer<W: Write> {
 impl<R: Read> Reader<R> {
     /// Reads the header. Each item may take so much memory.
     pub fn new(from: R, memory_bytes_max: usize) -> Result<Self, Error> {
-        let (mut from, mut header) = (Summed(from, Digest::new(Crc64Redis)), [0; 9]);
+        let (mut from, mut header) = (ChecksumReader(from, Digest::new(Crc64Redis)), [0; 9]);
         from.read_exact(&mut header)?;
         let (digits, known) = match header.strip_prefix(b"REDIS") {
             Some(digits) => (digits, tag::REDIS_VERSIONS),
@@ -113,7 +113,7 @@ impl<R: Read> Reader<R> {
     }
 }
 
-impl<R: Read> Read for Summed<R> {
+impl<R: Read> Read for ChecksumReader<R> {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         self.0.read(bytes).inspect(|count| self.1.update(&bytes[..*count]))
     }

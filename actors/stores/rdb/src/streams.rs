@@ -26,9 +26,9 @@ const GROUP: &str = "consumer group";
 type Entry = (u128, Vec<Vec<u8>>);
 
 /// The elements of a node that are not read yet.
-struct Node(std::vec::IntoIter<Vec<u8>>);
+struct StreamNodeReader(std::vec::IntoIter<Vec<u8>>);
 
-impl Node {
+impl StreamNodeReader {
     fn string(&mut self) -> Result<Vec<u8>, Error> {
         self.0.next().ok_or(Error::Malformed(NODE))
     }
@@ -77,7 +77,7 @@ impl Input<'_> {
     fn node(&mut self) -> Result<Vec<Entry>, Error> {
         let base = self.string()?.try_into().or(Err(Error::Malformed(NODE)))?;
         let (time, sequence) = halves(u128::from_be_bytes(base));
-        let mut node = Node(self.listpack()?.into_iter());
+        let mut node = StreamNodeReader(self.listpack()?.into_iter());
         let (live, deleted, names) = (node.integer()?, node.integer()?, node.strings(1)?);
         ensure(node.integer()? == 0, NODE)?;
 

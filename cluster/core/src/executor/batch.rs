@@ -7,15 +7,15 @@ use entity::Time;
 
 use crate::envelope::Parcel;
 use crate::record::Write;
-use crate::reply::Reply;
+use crate::reply::InternalReply;
 use crate::slots::ShardId;
 use crate::storage;
-use crate::stream::{Mark, Publication};
+use crate::stream::{ChangeMark, Publication};
 use crate::trace::Trace;
 
 /// The open record: the accumulated effects of the commands since the last proposal.
 #[derive(Debug, Default)]
-pub(super) struct Batch {
+pub(super) struct OpenRecord {
     /// Rows in the order of writing.
     pub(super) writes: Vec<Write>,
     /// Time of the first reply to an internal command, and the row that stores all such replies.
@@ -27,14 +27,14 @@ pub(super) struct Batch {
     /// Stream items that followers get once the record has committed.
     pub(super) publications: Vec<Publication>,
     /// Entities that have changed, if a node follows them.
-    pub(super) changed: Vec<Mark>,
+    pub(super) changed: Vec<ChangeMark>,
     /// How many commands had an effect.
     pub(super) commands: usize,
     /// Approximate size of the record, in bytes.
     pub(super) bytes: usize,
 }
 
-impl Batch {
+impl OpenRecord {
     pub(super) fn is_empty(&self) -> bool {
         self.commands == 0
     }
@@ -56,7 +56,7 @@ impl Batch {
     }
 
     /// Stores a reply. Returns the time that is the key of its row.
-    pub(super) fn reply(&mut self, reply: &Reply) -> Time {
+    pub(super) fn reply(&mut self, reply: &InternalReply) -> Time {
         let (first, row) = self.replies.get_or_insert_with(|| (reply.at, Vec::new()));
         let before = row.len();
         reply.add_to(row);
@@ -95,42 +95,42 @@ impl Batch {
 
 /// Records proposed and not yet known to have committed.
 #[derive(Debug, Default)]
-pub(super) struct Flight {
+pub(super) struct CommitPipeline {
     /// Number of the last record proposed.
     pub(super) proposed: u64,
     /// Number of the last record known to have committed.
     pub(super) committed: u64,
     /// Whether the open record waits for the ledger.
     pub(super) is_gathering: bool,
-    records: VecDeque<InFlight>,
+    records: VecDeque<InFlightRecord>,
 }
 
 /// The actions that wait for the commit of one record.
 #[derive(Debug)]
-pub(super) struct InFlight {
+pub(super) struct InFlightRecord {
     pub(super) sequence: u64,
     pub(super) publications: Vec<Publication>,
-    pub(super) changed: Vec<Mark>,
+    pub(super) changed: Vec<ChangeMark>,
     /// Envelopes that may then be sent: receiver, number.
     pub(super) sent: Vec<(ShardId, u64)>,
     /// Inbound links that the record advances: sender, number of the last fully handled envelope.
     pub(super) handled: Vec<(ShardId, u64)>,
 }
 
-impl Flight {
+impl CommitPipeline {
     /// How many records are in flight.
     pub(super) fn count(&self) -> u64 {
         self.proposed - self.committed
     }
 
     /// Notes that a record is proposed.
-    pub(super) fn push(&mut self, record: InFlight) {
+    pub(super) fn push(&mut self, record: InFlightRecord) {
         self.proposed = record.sequence;
         self.records.push_back(record);
     }
 
     /// Removes and returns the committed records. Records commit in order, so one completion covers all earlier ones.
-    pub(super) fn committed(&mut self, sequence: u64) -> impl Iterator<Item = InFlight> {
+    pub(super) fn committed(&mut self, sequence: u64) -> impl Iterator<Item = InFlightRecord> {
         self.committed = self.committed.max(sequence);
         let count = self.records.partition_point(|record| record.sequence <= sequence);
         self.records.drain(..count)

@@ -1,31 +1,31 @@
 //! Handling of one request, from its id to its answer.
 
 use entity::limits::{BODY_BYTES_MAX, ENTITY_KEY_BYTES_MAX};
-use entity::registry::{Family, Outcome, Ran};
-use entity::transaction::Want;
+use entity::registry::{HandlerResult, KindDescriptor, Outcome};
+use entity::transaction::RowRequest;
 use entity::{Address, Durability, Key, Time};
 
 use super::interface::Admission;
-use super::journals::Stage;
-use super::keys::{Use, Used};
-use super::operate::{Missing, is_for_shard, is_understood};
-use super::replies::{Known, Storage};
-use super::run::{Executed, Run, absolute};
-use super::shard::{Executor, Phase};
+use super::journals::JournalStage;
+use super::keys::{IdempotencyKeyUsage, KeyedRequest};
+use super::operate::{ShardRequestError, is_for_shard, is_understood};
+use super::replies::{ReplyLocation, ReplyLookup};
+use super::run::{CommandResult, CommandRun, absolute};
+use super::shard::{Executor, ExecutorPhase};
 use super::stored::QuarantineState;
-use super::turns::Attempt;
-use super::view::{Committed, FetchedRows, Reader};
-use super::waiting::Waiting;
+use super::turns::AttemptResult;
+use super::view::{CommittedSource, FetchedRows, ShardReader};
+use super::waiting::PendingAnswer;
 use crate::ledger::Ledger;
 use crate::limits::KEY_BYTES_MAX;
-use crate::reply::{self, Reply};
+use crate::reply::{self, InternalReply};
 use crate::request::{Answer, CHECKPOINT_BYTES_MAX, Failure, Request, RequestId, Verb};
 use crate::slots::{ShardId, Slot};
 
 impl Executor {
     /// Admission control: checks the shard's phase and load, and the request's size and tag.
     pub(super) fn admit(&self, request: &Request) -> Result<(), Failure> {
-        if !matches!(self.phase, Phase::Serving) || !self.has_shard_of(&request.to) {
+        if !matches!(self.phase, ExecutorPhase::Serving) || !self.has_shard_of(&request.to) {
             return Err(Failure::Moved);
         }
         let is_command = matches!(request.verb, Verb::Command(_));
@@ -88,27 +88,27 @@ impl Executor {
         request: &Request,
         id: &RequestId,
         fetched: &FetchedRows,
-    ) -> Attempt {
+    ) -> AttemptResult {
         let slot = Slot::of(&request.to.key);
         let usage = match self.look_up(ledger, slot, id, fetched) {
-            Ok(LookedUp::New(Some(_))) if self.lacks_space_for(request) => {
+            Ok(RepeatLookup::New(Some(_))) if self.lacks_space_for(request) => {
                 return self.settle(ticket, Answer::Failure(Failure::StorageFull));
             }
-            Ok(LookedUp::New(usage)) => usage,
-            Ok(LookedUp::Known(
+            Ok(RepeatLookup::New(usage)) => usage,
+            Ok(RepeatLookup::Known(
                 answer @ (Answer::Outcome(_) | Answer::Failure(Failure::Repeated(_))),
             )) => {
                 // The record of the first attempt may still be in flight.
                 return self.settle_effect(ticket, answer);
             }
-            Ok(LookedUp::Known(answer)) => return self.settle(ticket, answer),
-            Err(want) => return Attempt::Miss(want),
+            Ok(RepeatLookup::Known(answer)) => return self.settle(ticket, answer),
+            Err(want) => return AttemptResult::Miss(want),
         };
         let (outcome, time) = match self.effect(ledger, request, fetched) {
             Ok(done) => done,
-            Err(Missing::Row(want)) => return Attempt::Miss(want),
-            Err(Missing::Detached) => return Attempt::Detached,
-            Err(Missing::Failure(failure)) => {
+            Err(ShardRequestError::Row(want)) => return AttemptResult::Miss(want),
+            Err(ShardRequestError::Detached) => return AttemptResult::Detached,
+            Err(ShardRequestError::Failure(failure)) => {
                 return self.settle(ticket, Answer::Failure(failure));
             }
         };
@@ -122,12 +122,12 @@ impl Executor {
         ledger: &dyn Ledger,
         request: &Request,
         fetched: &FetchedRows,
-    ) -> Result<(Outcome, Time), Missing> {
+    ) -> Result<(Outcome, Time), ShardRequestError> {
         if is_for_shard(&request.to) {
             let outcome = self.obey(ledger, request, fetched)?;
             return Ok((outcome, self.next_time(Time::default())));
         }
-        let run = Run {
+        let run = CommandRun {
             to: &request.to,
             place: self.entities.place(&request.to),
             caller: &request.caller,
@@ -135,23 +135,28 @@ impl Executor {
             body: &request.body,
             after: Time::default(),
         };
-        if self.journals.open.get(run.to).is_some_and(|it| matches!(it.stage, Stage::Refused)) {
-            return Err(Missing::Failure(Failure::StorageFull));
+        if self
+            .journals
+            .open
+            .get(run.to)
+            .is_some_and(|it| matches!(it.stage, JournalStage::Refused))
+        {
+            return Err(ShardRequestError::Failure(Failure::StorageFull));
         }
         match self.execute(ledger, &run, fetched) {
-            Executed::Miss(want) => Err(Missing::Row(want)),
-            Executed::Detached => {
+            CommandResult::Miss(want) => Err(ShardRequestError::Row(want)),
+            CommandResult::Detached => {
                 let known = self.family(run.to.kind).command(run.command);
                 let is_refusable = known.is_some_and(|it| !it.frees_space);
                 if let Some(journal) = self.journals.open.get_mut(run.to) {
                     journal.is_refusable = is_refusable;
                 }
-                Err(Missing::Detached)
+                Err(ShardRequestError::Detached)
             }
-            Executed::Panicked(_) => Err(Missing::Failure(Failure::Panicked)),
-            Executed::Failed(failure) => Err(Missing::Failure(failure)),
-            Executed::Refused { refusal, time } => Ok((Outcome::Refusal(refusal), time)),
-            Executed::Replied { reply, time, effects, changed } => {
+            CommandResult::Panicked(_) => Err(ShardRequestError::Failure(Failure::Panicked)),
+            CommandResult::Failed(failure) => Err(ShardRequestError::Failure(failure)),
+            CommandResult::Refused { refusal, time } => Ok((Outcome::Refusal(refusal), time)),
+            CommandResult::Replied { reply, time, effects, changed } => {
                 self.accept(&run, effects, changed, time);
                 Ok((Outcome::Reply(reply), time))
             }
@@ -165,24 +170,29 @@ impl Executor {
         slot: Slot,
         id: &RequestId,
         fetched: &FetchedRows,
-    ) -> Result<LookedUp, Want> {
+    ) -> Result<RepeatLookup, RowRequest> {
         let (now, sealer) = (self.time.max(self.now), &self.setup.registry.settings.sealer);
         match id {
             RequestId::Inside { sender, number, birth, acknowledged } => {
                 self.replies.acknowledge(*sender, *acknowledged, now);
                 Ok(match self.replies.look_up(*sender, *number, *birth, now) {
-                    Known::New => LookedUp::New(None),
-                    Known::Handled(outcome) => LookedUp::Known(
+                    ReplyLookup::New => RepeatLookup::New(None),
+                    ReplyLookup::Handled(outcome) => RepeatLookup::Known(
                         reply::open(sealer, outcome)
                             .map_or(Answer::Failure(Failure::Expired), Answer::Outcome),
                     ),
-                    Known::Forgotten => LookedUp::Known(Answer::Failure(Failure::Expired)),
-                    Known::TooMany => LookedUp::Known(Answer::Failure(Failure::Overloaded)),
+                    ReplyLookup::Forgotten => {
+                        RepeatLookup::Known(Answer::Failure(Failure::Expired))
+                    }
+                    ReplyLookup::TooMany => {
+                        RepeatLookup::Known(Answer::Failure(Failure::Overloaded))
+                    }
                 })
             }
             RequestId::Outside { account, key, fingerprint, .. } => {
                 let (reader, checkpoint) = (self.reader(ledger, fetched), id.checkpoint());
-                let used = Used { slot, account: *account, key, fingerprint, checkpoint, sealer };
+                let used =
+                    KeyedRequest { slot, account: *account, key, fingerprint, checkpoint, sealer };
                 super::keys::look_up(&reader, &self.key_expiry, &used, now)
             }
         }
@@ -192,7 +202,7 @@ impl Executor {
         &mut self,
         request: &Request,
         id: &RequestId,
-        usage: Option<Use>,
+        usage: Option<IdempotencyKeyUsage>,
         time: Time,
         outcome: &Outcome,
     ) {
@@ -201,29 +211,36 @@ impl Executor {
                 let (sender, number) = (*sender, *number);
                 let is_ephemeral = !is_for_shard(&request.to)
                     && self.durability(&request.to) == Durability::Ephemeral;
-                let mut reply = Reply { sender, number, at: time, outcome: outcome.clone() };
+                let mut reply =
+                    InternalReply { sender, number, at: time, outcome: outcome.clone() };
                 // Such replies are not stored: an ephemeral entity loses its state too, and the child of a split gets
                 // its reply rows from the parent.
                 if is_ephemeral || self.is_being_filled() {
                     let storage = if self.is_volatile(&request.to) {
-                        Storage::Volatile
+                        ReplyLocation::Volatile
                     } else {
-                        Storage::Memory
+                        ReplyLocation::Memory
                     };
                     return self.replies.keep(reply, storage);
                 }
-                if self.setup.registry.kind(request.to.kind).is_some_and(Family::has_credentials) {
+                if self
+                    .setup
+                    .registry
+                    .kind(request.to.kind)
+                    .is_some_and(KindDescriptor::has_credentials)
+                {
                     reply.outcome = reply::seal(self.sealer(), reply.outcome);
                 }
                 let row = self.batch.reply(&reply);
-                self.replies.keep(reply, Storage::Row(row));
+                self.replies.keep(reply, ReplyLocation::Row(row));
             }
             RequestId::Outside { account, key, fingerprint, .. } => {
                 let slot = Slot::of(&request.to.key);
                 let usage = usage.expect("looked up before it ran");
                 self.key_expiry.learn(slot, &usage);
                 let (sealer, checkpoint) = (self.sealer(), id.checkpoint());
-                let used = Used { slot, account: *account, key, fingerprint, checkpoint, sealer };
+                let used =
+                    KeyedRequest { slot, account: *account, key, fingerprint, checkpoint, sealer };
                 let writes = usage.keep(&used, time, outcome);
                 for write in writes {
                     self.write_row(write.key, write.value);
@@ -240,7 +257,7 @@ impl Executor {
         ticket: u64,
         request: &Request,
         fetched: &FetchedRows,
-    ) -> Attempt {
+    ) -> AttemptResult {
         let answered = if is_for_shard(&request.to) {
             self.report(ledger, request, fetched)
         } else {
@@ -248,9 +265,11 @@ impl Executor {
         };
         match answered {
             Ok(outcome) => self.settle(ticket, Answer::Outcome(outcome)),
-            Err(Missing::Row(want)) => Attempt::Miss(want),
-            Err(Missing::Detached) => Attempt::Detached,
-            Err(Missing::Failure(failure)) => self.settle(ticket, Answer::Failure(failure)),
+            Err(ShardRequestError::Row(want)) => AttemptResult::Miss(want),
+            Err(ShardRequestError::Detached) => AttemptResult::Detached,
+            Err(ShardRequestError::Failure(failure)) => {
+                self.settle(ticket, Answer::Failure(failure))
+            }
         }
     }
 
@@ -259,9 +278,9 @@ impl Executor {
         ledger: &dyn Ledger,
         request: &Request,
         fetched: &FetchedRows,
-    ) -> Result<Outcome, Missing> {
+    ) -> Result<Outcome, ShardRequestError> {
         let time = self.time.max(self.now);
-        let run = Run {
+        let run = CommandRun {
             to: &request.to,
             place: self.entities.place(&request.to),
             caller: &request.caller,
@@ -273,15 +292,19 @@ impl Executor {
             return self.inspect(ledger, &run, fetched);
         }
         if self.quarantines.state(run.to) >= Some(QuarantineState::Closed) {
-            return Err(Missing::Failure(Failure::Quarantined));
+            return Err(ShardRequestError::Failure(Failure::Quarantined));
         }
         self.bring_in(ledger, &run, fetched, true)?;
-        match self.run_handler(ledger, &run, fetched, time, true).ok_or(Missing::Detached)?.0 {
-            Ran::Done { outcome, .. } => Ok(outcome),
-            Ran::Miss(want) => Err(Missing::Row(absolute(&request.to, want))),
-            Ran::Limit(limit) => Err(Missing::Failure(Failure::Limit(limit))),
-            Ran::Panicked(_) => Err(Missing::Failure(Failure::Panicked)),
-            Ran::Malformed => Err(Missing::Failure(Failure::Malformed)),
+        match self
+            .run_handler(ledger, &run, fetched, time, true)
+            .ok_or(ShardRequestError::Detached)?
+            .0
+        {
+            HandlerResult::Done { outcome, .. } => Ok(outcome),
+            HandlerResult::Miss(want) => Err(ShardRequestError::Row(absolute(&request.to, want))),
+            HandlerResult::Limit(limit) => Err(ShardRequestError::Failure(Failure::Limit(limit))),
+            HandlerResult::Panicked(_) => Err(ShardRequestError::Failure(Failure::Panicked)),
+            HandlerResult::Malformed => Err(ShardRequestError::Failure(Failure::Malformed)),
         }
     }
 
@@ -289,11 +312,11 @@ impl Executor {
         &'a self,
         ledger: &'a dyn Ledger,
         fetched: &'a FetchedRows,
-    ) -> Reader<'a> {
-        Reader { overlay: &self.overlay, fetched, committed: Committed::Ledger(ledger) }
+    ) -> ShardReader<'a> {
+        ShardReader { overlay: &self.overlay, fetched, committed: CommittedSource::Ledger(ledger) }
     }
 
-    pub(super) fn family(&self, kind: u16) -> &Family {
+    pub(super) fn family(&self, kind: u16) -> &KindDescriptor {
         self.setup.registry.kind(kind).expect("checked when the command arrived")
     }
 
@@ -310,28 +333,28 @@ impl Executor {
     }
 
     /// Releases an answer that reports no effect, once all state that it read is durable.
-    pub(super) fn settle(&mut self, ticket: u64, answer: Answer) -> Attempt {
-        let waiting = Waiting { ticket, answer, effect: false };
+    pub(super) fn settle(&mut self, ticket: u64, answer: Answer) -> AttemptResult {
+        let waiting = PendingAnswer { ticket, answer, effect: false };
         self.hold(waiting);
-        Attempt::Done
+        AttemptResult::Done
     }
 
     /// Releases an answer once its effect is durable.
-    fn settle_effect(&mut self, ticket: u64, answer: Answer) -> Attempt {
+    fn settle_effect(&mut self, ticket: u64, answer: Answer) -> AttemptResult {
         let is_refusal = matches!(answer, Answer::Outcome(Outcome::Refusal(_)));
         if is_refusal && probe::mutant!(RefusalEarly) {
             self.answer(ticket, answer);
-            return Attempt::Done;
+            return AttemptResult::Done;
         }
-        let waiting = Waiting { ticket, answer, effect: true };
+        let waiting = PendingAnswer { ticket, answer, effect: true };
         self.hold(waiting);
-        Attempt::Done
+        AttemptResult::Done
     }
 
     /// Delays an answer until all state that it read is durable. A record already in flight does not prove leadership:
     /// it may have been replicated before the request arrived, and another activation may have begun since. Such an
     /// answer needs a barrier as well.
-    pub(super) fn hold(&mut self, waiting: Waiting) {
+    pub(super) fn hold(&mut self, waiting: PendingAnswer) {
         let is_open = !self.batch.is_empty();
         let last = self.flight.proposed + u64::from(is_open);
         let is_proof = is_open || waiting.effect || probe::mutant!(OldRecordConfirms);
@@ -346,9 +369,9 @@ impl Executor {
 }
 
 /// Result of checking whether a command is a repeat.
-pub(super) enum LookedUp {
+pub(super) enum RepeatLookup {
     /// The command is new. Holds the bookkeeping of its idempotency key, if it has one.
-    New(Option<Use>),
+    New(Option<IdempotencyKeyUsage>),
     /// The command is not executed, and gets this answer.
     Known(Answer),
 }

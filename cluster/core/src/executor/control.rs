@@ -9,7 +9,7 @@
 
 use entity::{Address, Key, Kind, data};
 
-use super::queue::Work;
+use super::queue::WorkItem;
 use super::shard::Executor;
 use super::stored::encode;
 use crate::envelope::Parcel;
@@ -42,7 +42,7 @@ pub(crate) enum Control {
 
 /// The event that a blocked link waits for.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Awaited {
+pub(super) enum LinkWaitReason {
     /// The end of [`Control::Clear`].
     Clearing,
     /// The next message of the link from a shard.
@@ -66,9 +66,13 @@ impl Executor {
     }
 
     /// Handles a control message, or returns the event that its link must wait for.
-    pub(super) fn control(&mut self, from: ShardId, control: Control) -> Result<(), Awaited> {
+    pub(super) fn control(
+        &mut self,
+        from: ShardId,
+        control: Control,
+    ) -> Result<(), LinkWaitReason> {
         match control {
-            Control::Clear => return self.clear().then_some(()).ok_or(Awaited::Clearing),
+            Control::Clear => return self.clear().then_some(()).ok_or(LinkWaitReason::Clearing),
             Control::Rows(rows) => {
                 for (key, row) in rows {
                     self.batch.write(key.into(), row.map(Into::into));
@@ -83,26 +87,26 @@ impl Executor {
             }
             Control::After { shard, number } => {
                 if self.inbox.handled(shard) < number && !probe::mutant!(MovedSenderOvertakes) {
-                    return Err(Awaited::Link(shard));
+                    return Err(LinkWaitReason::Link(shard));
                 }
             }
             Control::Hold if probe::mutant!(ForwardedOvertaken) => {}
             Control::Hold => {
                 let released = &mut self.splits.routing.released;
                 let at = released.iter().position(|it| *it == from);
-                released.remove(at.ok_or(Awaited::Release(from))?);
+                released.remove(at.ok_or(LinkWaitReason::Release(from))?);
                 self.store_routing();
             }
             // A restore may have cut the sender after the handover, and this shard before it.
             Control::Switch { child } if child.0 >= self.setup.directory.count() => {
-                return Err(Awaited::Handover);
+                return Err(LinkWaitReason::Handover);
             }
             Control::Switch { child } => {
                 self.send_control(child, &Control::Release { sender: from });
             }
             Control::Release { sender } => {
                 self.splits.routing.released.push(sender);
-                self.resume_links(Awaited::Release(sender));
+                self.resume_links(LinkWaitReason::Release(sender));
                 self.store_routing();
             }
         }
@@ -110,9 +114,9 @@ impl Executor {
     }
 
     /// Requeues the links that wait for this event.
-    pub(super) fn resume_links(&mut self, awaited: Awaited) {
+    pub(super) fn resume_links(&mut self, awaited: LinkWaitReason) {
         for (link, _) in self.splits.waiting.extract_if(.., |_, it| *it == awaited) {
-            self.queue.push(Work::Link(link));
+            self.queue.push(WorkItem::Link(link));
         }
     }
 }

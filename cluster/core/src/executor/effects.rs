@@ -3,47 +3,48 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use entity::registry::Changed;
+use entity::registry::ChangedState;
 use entity::transaction::{Effects, Message};
 use entity::{Address, Durability, Id, Time};
 
-use super::batch::InFlight;
-use super::interface::Output;
-use super::journals::{Journal, Rows, Stage};
-use super::queue::Work;
-use super::run::Run;
-use super::shard::{Executor, Phase};
+use super::batch::InFlightRecord;
+use super::interface::ExecutorOutput;
+use super::journals::{JournalStage, OpenJournal, Rows};
+use super::queue::WorkItem;
+use super::run::CommandRun;
+use super::shard::{Executor, ExecutorPhase};
 use super::stored::{WakeUp, WakeUpV1, encode};
 use crate::envelope::{Envelope, Parcel, Refused};
-use crate::journal::State;
+use crate::journal::JournalState;
 use crate::ledger::Ledger;
 use crate::limits::BATCH_BYTES_EAGER;
 use crate::record::{Fence, Record, Write};
 use crate::request::{Answer, Failure};
 use crate::slots::{ShardId, Slot};
 use crate::storage;
-use crate::stream::{Mark, Publication, StreamId};
+use crate::stream::{ChangeMark, Publication, StreamId};
 use crate::trace::Trace;
 
 impl Executor {
     /// Applies the effects of a handler to the open record and to the entity in memory.
     pub(super) fn accept(
         &mut self,
-        run: &Run<'_>,
+        run: &CommandRun<'_>,
         mut effects: Effects,
-        changed: Option<Changed>,
+        changed: Option<ChangedState>,
         time: Time,
     ) {
         let address = run.to;
         let durability = self.durability(address);
         self.publish_cause(address, &effects, time);
-        let has_journal = self.decide_journal(address, Stage::Applying, State::Committed);
+        let has_journal =
+            self.decide_journal(address, JournalStage::Applying, JournalState::Committed);
         if self.reports_changes && (changed.is_some() || has_journal || !effects.rows.is_empty()) {
-            let mark = Mark::of(address);
+            let mark = ChangeMark::of(address);
             match durability {
                 Durability::Durable => self.batch.changed.push(mark),
                 // An ephemeral change is not committed, so it is reported at once.
-                Durability::Ephemeral => self.outputs.push_back(Output::Changed(mark)),
+                Durability::Ephemeral => self.outputs.push_back(ExecutorOutput::Changed(mark)),
             }
         }
         if let Some(changed) = changed {
@@ -79,7 +80,7 @@ impl Executor {
         }
     }
 
-    fn accept_rows(&mut self, run: &Run<'_>, durability: Durability, effects: &mut Effects) {
+    fn accept_rows(&mut self, run: &CommandRun<'_>, durability: Durability, effects: &mut Effects) {
         if effects.rows.is_empty() {
             return;
         }
@@ -89,16 +90,17 @@ impl Executor {
             rows.for_each(|(key, row)| self.write_row(storage::join(&prefix, &key), row));
         } else if self.is_large(effects) {
             let rows: Rows = Box::new(rows);
-            self.journals
-                .open
-                .insert(run.to.clone(), Journal::new(Stage::Merging(rows.peekable()), 0));
+            self.journals.open.insert(
+                run.to.clone(),
+                OpenJournal::new(JournalStage::Merging(rows.peekable()), 0),
+            );
         } else {
             let resident = self.entities.get(run.place, run.to).expect("its handler ran");
             rows.for_each(|(key, row)| resident.rows.write(&key, row));
         }
     }
 
-    fn accept_head(&mut self, run: &Run<'_>, durability: Durability, changed: Changed) {
+    fn accept_head(&mut self, run: &CommandRun<'_>, durability: Durability, changed: ChangedState) {
         let sequence = self.flight.proposed + 1;
         let resident = self.entities.get(run.place, run.to).expect("its handler ran");
         resident.live = changed.live;
@@ -182,7 +184,7 @@ impl Executor {
         let (publications, changed) = (batch.publications, batch.changed);
         let max = self.setup.knobs.records_in_flight_max;
         probe::bound!("records in flight", self.flight.count() + 1, max);
-        let record = InFlight { sequence, publications, changed, sent, handled };
+        let record = InFlightRecord { sequence, publications, changed, sent, handled };
         self.flight.push(record);
         let fence = Fence { activation: self.activation, sequence };
         ledger.commit(Record { fence, time, writes });
@@ -233,8 +235,8 @@ impl Executor {
     pub(super) fn committed(&mut self, sequence: u64) {
         let records: Vec<_> = self.flight.committed(sequence).collect();
         for record in records {
-            self.outputs.extend(record.publications.into_iter().map(Output::Published));
-            self.outputs.extend(record.changed.into_iter().map(Output::Changed));
+            self.outputs.extend(record.publications.into_iter().map(ExecutorOutput::Published));
+            self.outputs.extend(record.changed.into_iter().map(ExecutorOutput::Changed));
             for (to, number) in record.sent {
                 self.outbox.committed(to, number);
             }
@@ -243,7 +245,7 @@ impl Executor {
                 if from == self.setup.shard {
                     self.outbox.acknowledge(from, number, self.now);
                 } else if !probe::buggify!(AckUnsent) {
-                    self.outputs.push_back(Output::Acknowledge { to: from, number });
+                    self.outputs.push_back(ExecutorOutput::Acknowledge { to: from, number });
                 }
             }
         }
@@ -260,7 +262,8 @@ impl Executor {
     pub(super) fn end(&mut self, lost: Option<u64>) {
         // A record that was never proposed has no effect either.
         let lost = lost.unwrap_or(self.flight.proposed + 1);
-        let is_loading = matches!(self.phase, Phase::Loading | Phase::Confirming { .. });
+        let is_loading =
+            matches!(self.phase, ExecutorPhase::Loading | ExecutorPhase::Confirming { .. });
         probe::sometimes!(LostWhileLoading, is_loading);
         probe::sometimes!(LifeEndedUnderLoad, self.flight.count() > 0);
         for (sequence, waiting) in self.answers.drain() {
@@ -272,13 +275,13 @@ impl Executor {
         self.end_record_spans(u64::MAX, Some(Failure::Moved.class().code));
         for work in self.queue.drain() {
             match work {
-                Work::Request { ticket, .. } => {
+                WorkItem::Request { ticket, .. } => {
                     self.answer(ticket, Answer::Failure(Failure::Moved));
                 }
-                Work::Link(_) | Work::WakeUp(_) => {}
+                WorkItem::Link(_) | WorkItem::WakeUp(_) => {}
             }
         }
-        self.phase = Phase::Ended;
-        self.outputs.push_back(Output::Ended);
+        self.phase = ExecutorPhase::Ended;
+        self.outputs.push_back(ExecutorOutput::Ended);
     }
 }

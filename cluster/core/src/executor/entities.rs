@@ -5,16 +5,16 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Bound;
 
 use entity::Address;
-use entity::registry::Live;
+use entity::registry::EntityActivation;
 
 use super::ephemeral::EphemeralRows;
 
 /// The entities in memory, with clock eviction.
 ///
 /// The hash is seeded, so that clients cannot choose keys that collide. The order of hashes depends on the seed alone.
-pub(super) struct Entities {
+pub(super) struct EntityCache {
     seed: u64,
-    residents: BTreeMap<u64, Vec<Resident>>,
+    residents: BTreeMap<u64, Vec<CachedEntity>>,
     count: usize,
     /// The clock hand: the hash at which the eviction scan resumes.
     hand: u64,
@@ -22,11 +22,11 @@ pub(super) struct Entities {
 
 /// The hash of an entity's kind and key.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place(u64);
+pub(super) struct EntityHash(u64);
 
 /// One entity in memory. Only its newest version is kept, committed or not.
-pub(super) struct Resident {
-    pub(super) live: Box<dyn Live>,
+pub(super) struct CachedEntity {
+    pub(super) live: Box<dyn EntityActivation>,
     /// The rows of an ephemeral entity. Empty for a durable one.
     pub(super) rows: EphemeralRows,
     /// How many of its next runs are detached from the shard.
@@ -41,37 +41,46 @@ pub(super) struct Resident {
     pub(super) written_by: u64,
 }
 
-impl Entities {
+impl EntityCache {
     pub(super) fn new(seed: u64) -> Self {
         Self { seed, residents: BTreeMap::new(), count: 0, hand: 0 }
     }
 
     /// Hashes the address of an entity.
-    pub(super) fn place(&self, address: &Address) -> Place {
+    pub(super) fn place(&self, address: &Address) -> EntityHash {
         // The hash is stable within one build, which is enough for a table in memory.
         let mut hasher = DefaultHasher::new();
         (self.seed, address.kind).hash(&mut hasher);
         hasher.write(&address.key);
-        Place(hasher.finish())
+        EntityHash(hasher.finish())
     }
 
     /// The entity, if it is in memory.
-    pub(super) fn get(&mut self, place: Place, address: &Address) -> Option<&mut Resident> {
+    pub(super) fn get(
+        &mut self,
+        place: EntityHash,
+        address: &Address,
+    ) -> Option<&mut CachedEntity> {
         let resident = self.residents.get_mut(&place.0)?.iter_mut().find(|it| it.is(address))?;
         resident.used = true;
         Some(resident)
     }
 
     /// Whether the entity is in memory.
-    pub(super) fn contains(&mut self, place: Place, address: &Address) -> bool {
+    pub(super) fn contains(&mut self, place: EntityHash, address: &Address) -> bool {
         self.get(place, address).is_some()
     }
 
     /// Keeps an entity that was just loaded.
-    pub(super) fn insert(&mut self, place: Place, address: &Address, live: Box<dyn Live>) {
+    pub(super) fn insert(
+        &mut self,
+        place: EntityHash,
+        address: &Address,
+        live: Box<dyn EntityActivation>,
+    ) {
         let (key, kind) = (address.key.clone().into(), address.kind);
         let (detached_runs_left, written_at, written_by) = Default::default();
-        let resident = Resident {
+        let resident = CachedEntity {
             live,
             rows: self.no_rows(),
             detached_runs_left,
@@ -89,14 +98,14 @@ impl Entities {
     }
 
     /// Takes an entity out, until it is [put](Self::put) back.
-    pub(super) fn take(&mut self, place: Place, address: &Address) -> Option<Resident> {
+    pub(super) fn take(&mut self, place: EntityHash, address: &Address) -> Option<CachedEntity> {
         let resident =
             self.residents.get_mut(&place.0)?.extract_if(.., |it| it.is(address)).next()?;
         self.count -= 1;
         Some(resident)
     }
 
-    pub(super) fn put(&mut self, place: Place, resident: Resident) {
+    pub(super) fn put(&mut self, place: EntityHash, resident: CachedEntity) {
         // Nearly every hash has one entity: do not reserve for more.
         self.residents.entry(place.0).or_insert_with(|| Vec::with_capacity(1)).push(resident);
         self.count += 1;
@@ -116,7 +125,7 @@ impl Entities {
             looks -= 1;
             let Some(hash) = self.next_in_turn() else { return };
             let residents = self.residents.get_mut(&hash).expect("just found");
-            let goes = |resident: &mut Resident| {
+            let goes = |resident: &mut CachedEntity| {
                 let is_idle = !std::mem::take(&mut resident.used);
                 is_idle && resident.written_by <= committed && !stays(&resident.address())
             };
@@ -138,7 +147,7 @@ impl Entities {
     }
 }
 
-impl Resident {
+impl CachedEntity {
     fn is(&self, address: &Address) -> bool {
         self.kind == address.kind && *self.key == *address.key
     }

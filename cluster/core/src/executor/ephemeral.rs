@@ -6,7 +6,7 @@ use std::ops::Bound::{Excluded, Included};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use entity::transaction::{Order, Range, Read, State};
+use entity::transaction::{Order, Range, Read, RowSource};
 use hashbrown::HashTable;
 
 /// Number of hash tables. A table is resized in one go on the shard's thread, so each holds only a share of the rows.
@@ -17,11 +17,11 @@ pub(super) struct EphemeralRows {
     /// Keeps clients from choosing keys that collide.
     seed: u64,
     /// Empty before the first row.
-    tables: Vec<HashTable<Row>>,
+    tables: Vec<HashTable<EphemeralRow>>,
     keys: BTreeSet<Arc<[u8]>>,
 }
 
-struct Row {
+struct EphemeralRow {
     hash: u64,
     key: Arc<[u8]>,
     value: Bytes,
@@ -41,7 +41,7 @@ impl EphemeralRows {
         } else {
             let key = Arc::from(key);
             self.keys.insert(Arc::clone(&key));
-            self.tables[table].insert_unique(hash, Row { hash, key, value }, |it| it.hash);
+            self.tables[table].insert_unique(hash, EphemeralRow { hash, key, value }, |it| it.hash);
         }
     }
 
@@ -77,7 +77,7 @@ impl EphemeralRows {
     }
 }
 
-impl State for EphemeralRows {
+impl RowSource for EphemeralRows {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         Read::Ready(self.find(key))
     }

@@ -90,7 +90,7 @@ pub(super) struct EventLog {
 
 /// Retention limits of events: age and bytes.
 #[derive(Clone, Copy, Debug)]
-struct Retention {
+struct EventRetention {
     ttl: Duration,
     bytes_max: u64,
 }
@@ -158,7 +158,7 @@ impl EventLog {
 
     /// Whether the oldest segment is due for removal. The newest one stays, because it records the last offset. A gap
     /// stays as long as the events after it, since a consumer whose position is in it has missed none.
-    fn is_oldest_due(&self, now: Time, kept: Retention) -> bool {
+    fn is_oldest_due(&self, now: Time, kept: EventRetention) -> bool {
         let Some((_, oldest)) = self.filled().next().filter(|(_, it)| it.last < self.last) else {
             return false;
         };
@@ -166,7 +166,7 @@ impl EventLog {
     }
 
     /// The log's bookkeeping writes for a record: the segment that has grown, and removals.
-    fn take_writes(&mut self, now: Time, kept: Retention, release: Release) -> Vec<Write> {
+    fn take_writes(&mut self, now: Time, kept: EventRetention, release: Release) -> Vec<Write> {
         let appended = std::mem::take(&mut self.appended);
         let mut writes = Vec::new();
         if appended == 0 {
@@ -254,9 +254,9 @@ impl Executor {
         self.events.take_writes(now, kept, self.setup.release)
     }
 
-    fn retention(&self) -> Retention {
+    fn retention(&self) -> EventRetention {
         let settings = &self.setup.registry.settings;
-        Retention {
+        EventRetention {
             ttl: Duration::from_hours(settings.get::<EventsKeptHours>()),
             bytes_max: settings.get::<EventsKeptMib>() << 20,
         }
@@ -305,7 +305,7 @@ impl Executor {
 mod tests {
     use super::*;
 
-    const KEPT: Retention = Retention { ttl: Duration::from_mins(1), bytes_max: 1 << 20 };
+    const KEPT: EventRetention = EventRetention { ttl: Duration::from_mins(1), bytes_max: 1 << 20 };
 
     fn log(events: u64, seconds: u64) -> EventLog {
         let mut log = EventLog::default();
@@ -316,7 +316,7 @@ mod tests {
     }
 
     /// Writes records until nothing more is removed, and returns the number of removed rows.
-    fn removed(log: &mut EventLog, now: Time, kept: Retention) -> usize {
+    fn removed(log: &mut EventLog, now: Time, kept: EventRetention) -> usize {
         let mut removed = 0;
         for _ in 0..10_000 {
             log.append(now, 100);
@@ -344,7 +344,7 @@ mod tests {
     fn a_log_that_is_too_large_loses_its_oldest_segments() {
         let mut log = log(8 * SEGMENT_EVENTS, 0);
         let bytes_max = 3 * SEGMENT_EVENTS * 100;
-        removed(&mut log, Time(1), Retention { bytes_max, ..KEPT });
+        removed(&mut log, Time(1), EventRetention { bytes_max, ..KEPT });
         let kept = log.last.0 + 1 - log.first().0;
         assert!((2 * SEGMENT_EVENTS..=3 * SEGMENT_EVENTS).contains(&kept), "{kept} are kept");
     }

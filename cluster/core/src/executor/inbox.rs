@@ -8,14 +8,14 @@ use crate::slots::ShardId;
 
 /// The position of each inbound link, and the envelopes that wait to be handled.
 #[derive(Debug, Default)]
-pub(super) struct Inbox {
-    links: BTreeMap<ShardId, Link>,
+pub(super) struct LinkInbox {
+    links: BTreeMap<ShardId, InboundLink>,
     /// Links whose position the open record advances.
     advanced: BTreeSet<ShardId>,
 }
 
 #[derive(Debug, Default)]
-struct Link {
+struct InboundLink {
     position: LinkIn,
     /// Number of the last envelope whose handling has committed.
     committed: u64,
@@ -30,7 +30,7 @@ struct Link {
 
 /// The result of receiving an envelope.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Arrival {
+pub(super) enum EnvelopeArrival {
     /// It is buffered, and the caller must enqueue the link.
     Queue,
     /// It is buffered, and the link is already enqueued.
@@ -41,7 +41,7 @@ pub(super) enum Arrival {
     Early,
 }
 
-impl Inbox {
+impl LinkInbox {
     /// Loads the stored position of a link at takeover.
     pub(super) fn load(&mut self, from: ShardId, position: LinkIn) {
         let link = self.links.entry(from).or_default();
@@ -68,24 +68,33 @@ impl Inbox {
     }
 
     /// Buffers an envelope that is within the window. It is handled once all earlier ones have arrived.
-    pub(super) fn arrive(&mut self, from: ShardId, envelope: Envelope, window: usize) -> Arrival {
+    pub(super) fn arrive(
+        &mut self,
+        from: ShardId,
+        envelope: Envelope,
+        window: usize,
+    ) -> EnvelopeArrival {
         let link = self.links.entry(from).or_default();
         link.is_heard = true;
         let next = link.position.handled + link.pending.len() as u64 + 1;
         if envelope.number <= link.position.handled {
-            return Arrival::Repeated;
+            return EnvelopeArrival::Repeated;
         }
         if envelope.number < next || envelope.number - link.position.handled > window as u64 {
-            return Arrival::Early;
+            return EnvelopeArrival::Early;
         }
         if envelope.number > next && !probe::mutant!(GapAccepted) {
             link.early.insert(envelope.number, envelope);
-            return Arrival::Early;
+            return EnvelopeArrival::Early;
         }
         link.pending.push_back(envelope);
         link.pending.extend((next + 1..).map_while(|number| link.early.remove(&number)));
         probe::bound!("envelopes of a link", link.pending.len(), window);
-        if std::mem::replace(&mut link.queued, true) { Arrival::Kept } else { Arrival::Queue }
+        if std::mem::replace(&mut link.queued, true) {
+            EnvelopeArrival::Kept
+        } else {
+            EnvelopeArrival::Queue
+        }
     }
 
     /// The next message to handle: its envelope, and its index in that.

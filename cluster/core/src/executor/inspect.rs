@@ -1,15 +1,15 @@
 //! Answers to the queries of [`crate::inspect`].
 
 use entity::inspection::StateFormat;
-use entity::registry::{Family, Outcome, Show};
-use entity::transaction::{Read, State, Want};
+use entity::registry::{KindDescriptor, Outcome, Show};
+use entity::transaction::{Read, RowRequest, RowSource};
 use entity::{Address, Caller, Data, DataError, Time};
 
-use super::operate::Missing;
-use super::run::{Run, absolute};
+use super::operate::ShardRequestError;
+use super::run::{CommandRun, absolute};
 use super::shard::Executor;
 use super::stored::{QuarantineState, decode};
-use super::view::{DurableRows, FetchedRows, Reader};
+use super::view::{DurableRows, FetchedRows, ShardReader};
 use crate::envelope::DeadLetter;
 use crate::inspect::{
     EntityContents, FindDeadLetters, FoundDeadLetters, PAGE_MAX, ReadEntity, TablePage,
@@ -22,7 +22,7 @@ use crate::storage;
 const FIRST_ROWS_MAX: usize = 10;
 
 /// Most bytes of the rows, the timers or the dead letters in an answer. Any single one fits.
-const PAGE_BYTES_MAX: usize = 256 * 1024;
+const INSPECTION_BYTES_MAX: usize = 256 * 1024;
 
 /// Dead letters that one query examines.
 const EXAMINED_MAX: usize = 256;
@@ -40,12 +40,13 @@ impl Executor {
     pub(super) fn inspect(
         &mut self,
         ledger: &dyn Ledger,
-        run: &Run<'_>,
+        run: &CommandRun<'_>,
         fetched: &FetchedRows,
-    ) -> Result<Outcome, Missing> {
-        let read = ReadEntity::decode(run.body).or(Err(Missing::Failure(Failure::Malformed)))?;
+    ) -> Result<Outcome, ShardRequestError> {
+        let read =
+            ReadEntity::decode(run.body).or(Err(ShardRequestError::Failure(Failure::Malformed)))?;
         if self.holds_back(run.to) {
-            return Err(Missing::Detached);
+            return Err(ShardRequestError::Detached);
         }
         let registry = self.setup.registry.clone();
         let family = registry.kind(run.to.kind).expect("checked when the query arrived");
@@ -60,10 +61,12 @@ impl Executor {
                     let head = entity.head(entity::Release::NEWEST).to_vec();
                     pages(format, &read, run.to, scope.state).map(|it| (head, it))
                 })?,
-                Err(Missing::Failure(_)) => {
+                Err(ShardRequestError::Failure(_)) => {
                     self.stored_state(ledger, run, fetched, format, &read)?
                 }
-                Err(missing @ (Missing::Row(_) | Missing::Detached)) => return Err(missing),
+                Err(missing @ (ShardRequestError::Row(_) | ShardRequestError::Detached)) => {
+                    return Err(missing);
+                }
             },
             None => Default::default(),
         };
@@ -82,14 +85,14 @@ impl Executor {
     fn stored_state(
         &self,
         ledger: &dyn Ledger,
-        run: &Run<'_>,
+        run: &CommandRun<'_>,
         fetched: &FetchedRows,
         format: &StateFormat,
         read: &ReadEntity,
-    ) -> Result<(Vec<u8>, Vec<TablePage>), Missing> {
+    ) -> Result<(Vec<u8>, Vec<TablePage>), ShardRequestError> {
         let (rows, key) = (&self.reader(ledger, fetched), storage::head(run.to));
         let Read::Ready(head) = rows.get(&key) else {
-            return Err(Missing::Row(Want::Row(key.to_vec())));
+            return Err(ShardRequestError::Row(RowRequest::Row(key.to_vec())));
         };
         let tables = pages(format, read, run.to, &DurableRows { rows, entity: run.to })?;
         Ok((head.unwrap_or_default().to_vec(), tables))
@@ -102,7 +105,7 @@ impl Executor {
             let at = storage::wake_up_at(key).expect("written by `accept`");
             count += 1;
             bytes += wake_up.body.len();
-            if timers.len() < PAGE_MAX && bytes <= PAGE_BYTES_MAX {
+            if timers.len() < PAGE_MAX && bytes <= INSPECTION_BYTES_MAX {
                 timers.push((at, wake_up.command, wake_up.body.clone()));
             }
         }
@@ -111,7 +114,7 @@ impl Executor {
 }
 
 /// Empties each value that the asking node would upgrade to show it.
-fn omit_old_layouts(contents: &mut EntityContents, family: &Family) {
+fn omit_old_layouts(contents: &mut EntityContents, family: &KindDescriptor) {
     /// No type has this version. The error names the newest one that it has.
     const UNKNOWN: [u8; 2] = u16::MAX.to_le_bytes();
     let omit = |value: &mut Vec<u8>, error: Option<String>| {
@@ -138,8 +141,8 @@ fn pages(
     format: &StateFormat,
     read: &ReadEntity,
     of: &Address,
-    state: &dyn State,
-) -> Result<Vec<TablePage>, Missing> {
+    state: &dyn RowSource,
+) -> Result<Vec<TablePage>, ShardRequestError> {
     let (mut pages, mut bytes) = (Vec::new(), 0);
     for table in &format.tables {
         let (from, limit) = match &read.table {
@@ -149,12 +152,12 @@ fn pages(
         };
         let range = table.range(from, limit + 1);
         let Read::Ready(rows) = state.scan(&range) else {
-            return Err(Missing::Row(absolute(of, Want::Rows(range))));
+            return Err(ShardRequestError::Row(absolute(of, RowRequest::Rows(range))));
         };
         let mut page = TablePage { tag: table.tag, rows: Vec::new(), next: None };
         for (key, row) in rows {
             let key = key[range.from.len() - from.len()..].to_vec();
-            if page.rows.len() == limit || bytes + key.len() + row.len() > PAGE_BYTES_MAX {
+            if page.rows.len() == limit || bytes + key.len() + row.len() > INSPECTION_BYTES_MAX {
                 page.next = Some(key);
                 break;
             }
@@ -167,12 +170,12 @@ fn pages(
 }
 
 pub(super) fn find_dead_letters(
-    reader: &Reader<'_>,
+    reader: &ShardReader<'_>,
     find: &FindDeadLetters,
-) -> Result<FoundDeadLetters, Missing> {
+) -> Result<FoundDeadLetters, ShardRequestError> {
     let range = storage::dead_letters(find.after, EXAMINED_MAX);
     let Read::Ready(rows) = reader.scan(&range) else {
-        return Err(Missing::Row(Want::Rows(range)));
+        return Err(ShardRequestError::Row(RowRequest::Rows(range)));
     };
     let (mut letters, mut bytes) = (Vec::new(), 0);
     for (index, (key, row)) in rows.iter().enumerate() {
@@ -182,7 +185,7 @@ pub(super) fn find_dead_letters(
             bytes += row.len();
             letters.push((id, letter));
         }
-        if index + 1 == EXAMINED_MAX || bytes >= PAGE_BYTES_MAX {
+        if index + 1 == EXAMINED_MAX || bytes >= INSPECTION_BYTES_MAX {
             return Ok(FoundDeadLetters { letters, next: Some(id) });
         }
     }

@@ -6,15 +6,15 @@ use bytes::Bytes;
 use entity::Release;
 use entity::registry::Registry;
 
-use super::knobs::Knobs;
+use super::knobs::ExecutorLimits;
 use super::load::Load;
 use crate::request::{Answer, Request};
 use crate::slots::{Directory, ShardId};
-use crate::stream::{Mark, Publication, StreamId};
+use crate::stream::{ChangeMark, Publication, StreamId};
 
 /// Dependencies and settings of an executor.
 #[derive(Clone, Debug)]
-pub struct Setup {
+pub struct ExecutorSetup {
     pub shard: ShardId,
     /// The cluster incarnation.
     pub incarnation: u64,
@@ -26,7 +26,7 @@ pub struct Setup {
     pub release: Release,
     /// Seed of the random numbers that handlers see.
     pub chance: u64,
-    pub knobs: Knobs,
+    pub knobs: ExecutorLimits,
 }
 
 /// The commands that a shard admits, depending on the state of its disk.
@@ -42,7 +42,7 @@ pub enum Admission {
 
 /// Input of an executor.
 #[derive(Clone, Debug)]
-pub enum Input {
+pub enum ExecutorInput {
     /// A request from outside. Its answer has the same ticket.
     Request {
         /// Chosen by the driver.
@@ -79,7 +79,7 @@ pub enum Input {
 
 /// Output of an executor.
 #[derive(Clone, Debug)]
-pub enum Output {
+pub enum ExecutorOutput {
     /// The answer to a request.
     Answer {
         /// Ticket of the request.
@@ -99,14 +99,14 @@ pub enum Output {
     /// An item of a followed stream has committed.
     Published(Publication),
     /// A change of this entity has committed.
-    Changed(Mark),
+    Changed(ChangeMark),
     /// This activation has ended. Serving the shard again needs a new executor.
     Ended,
 }
 
 /// Status and counters of a shard.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Status {
+pub struct ExecutorStatus {
     pub shard: ShardId,
     /// Whether it serves.
     pub serving: bool,

@@ -14,16 +14,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use entity::limits::INLINE_EFFECTS_BYTES_MAX;
-use entity::registry::{Outcome, Ran};
-use entity::transaction::{Effects, Limit, Order, Part, Range, Want};
+use entity::registry::{HandlerResult, Outcome};
+use entity::transaction::{Effects, Limit, Order, Part, Range, RowRequest};
 use entity::{Address, Durability, Time};
 
 use super::ephemeral::EphemeralRows;
 use super::interface::Admission;
 use super::shard::Executor;
 use super::stored::encode;
-use crate::journal::{Header, State, pack, unpack};
-use crate::ledger::{Fetched, Ledger};
+use crate::journal::{JournalHeader, JournalState, pack, unpack};
+use crate::ledger::{FetchResult, Ledger};
 use crate::limits::{JOURNAL_ABOVE_PARTS, JOURNAL_STEP_PARTS};
 use crate::storage;
 
@@ -36,15 +36,15 @@ const PRESSURE_PAUSE: Duration = Duration::from_millis(10);
 /// The journals of a shard.
 #[derive(Default)]
 pub(super) struct Journals {
-    pub(super) open: BTreeMap<Address, Journal>,
+    pub(super) open: BTreeMap<Address, OpenJournal>,
     /// The entities whose next work waits for the end of a journal, or of a suspension.
     pub(super) held: BTreeSet<Address>,
     /// See [`Executor::wind_down`].
     pub(super) is_winding_down: bool,
 }
 
-pub(super) struct Journal {
-    pub(super) stage: Stage,
+pub(super) struct OpenJournal {
+    pub(super) stage: JournalStage,
     /// Whether its command is a request that frees no space. Messages and wake-ups are never refused.
     pub(super) is_refusable: bool,
     /// Number of the next part.
@@ -58,7 +58,7 @@ pub(super) struct Journal {
 
 pub(super) type Rows = Box<dyn Iterator<Item = (Vec<u8>, Option<Bytes>)> + Send>;
 
-pub(super) enum Stage {
+pub(super) enum JournalStage {
     /// The rows of a command are being written as parts.
     Staging(Peekable<Rows>),
     /// All parts are written, and the command gets another turn to commit.
@@ -78,17 +78,17 @@ pub(super) enum Stage {
     Ending,
 }
 
-impl Journal {
-    pub(super) fn new(stage: Stage, written_by: u64) -> Self {
+impl OpenJournal {
+    pub(super) fn new(stage: JournalStage, written_by: u64) -> Self {
         Self { stage, is_refusable: false, next: 0, written_by, fetch: None, fetched: None }
     }
 }
 
 impl Journals {
     /// Consumes the result of a fetch, or returns it if no journal waits for it.
-    pub(super) fn fetched(&mut self, ticket: u64, fetched: Fetched) -> Option<Fetched> {
+    pub(super) fn fetched(&mut self, ticket: u64, fetched: FetchResult) -> Option<FetchResult> {
         match (self.open.values_mut().find(|it| it.fetch == Some(ticket)), fetched) {
-            (Some(journal), Fetched::Rows(rows)) => {
+            (Some(journal), FetchResult::Rows(rows)) => {
                 (journal.fetch, journal.fetched) = (None, Some(rows));
                 None
             }
@@ -99,13 +99,13 @@ impl Journals {
 
 impl Executor {
     /// Resumes a journal of an earlier activation.
-    pub(super) fn load_journal(&mut self, Header { entity, state }: Header) {
+    pub(super) fn load_journal(&mut self, JournalHeader { entity, state }: JournalHeader) {
         let stage = match state {
-            State::Void if !probe::mutant!(OpenJournalApplied) => Stage::Removing,
-            State::Void | State::Committed => Stage::Applying,
-            State::Saved => Stage::Restoring(self.entities.no_rows()),
+            JournalState::Void if !probe::mutant!(OpenJournalApplied) => JournalStage::Removing,
+            JournalState::Void | JournalState::Committed => JournalStage::Applying,
+            JournalState::Saved => JournalStage::Restoring(self.entities.no_rows()),
         };
-        self.journals.open.insert(entity, Journal::new(stage, 0));
+        self.journals.open.insert(entity, OpenJournal::new(stage, 0));
     }
 
     /// Whether the next work of an entity has to wait. The work is retried when that may have changed.
@@ -125,10 +125,10 @@ impl Executor {
     pub(super) fn stage(
         &mut self,
         address: &Address,
-        (ran, mut effects): (Ran, Effects),
-    ) -> Option<(Ran, Effects)> {
+        (ran, mut effects): (HandlerResult, Effects),
+    ) -> Option<(HandlerResult, Effects)> {
         if !self.is_large(&effects)
-            || !matches!(ran, Ran::Done { outcome: Outcome::Reply(_), .. })
+            || !matches!(ran, HandlerResult::Done { outcome: Outcome::Reply(_), .. })
             || self.durability(address) == Durability::Ephemeral
         {
             return Some((ran, effects));
@@ -136,14 +136,17 @@ impl Executor {
         // Resealing would miss the rows in a journal.
         if self.family(address.kind).has_credentials() {
             let fits = effects.bytes <= INLINE_EFFECTS_BYTES_MAX;
-            return Some((if fits { ran } else { Ran::Limit(Limit::EffectsBytes) }, effects));
+            return Some((
+                if fits { ran } else { HandlerResult::Limit(Limit::EffectsBytes) },
+                effects,
+            ));
         }
         // Streams are read without a turn of their entity, so they stay in the command's record.
         let mut rows = take(&mut effects.rows);
         (effects.rows, effects.table_bytes) = (rows.split_off(&[Part::Stream as u8][..]), 0);
         self.detaching.results.insert(address.clone(), (ran, effects));
         let rows: Rows = Box::new(rows.into_iter());
-        self.enter(address, Stage::Staging(rows.peekable()), Some(State::Void));
+        self.enter(address, JournalStage::Staging(rows.peekable()), Some(JournalState::Void));
         None
     }
 
@@ -153,10 +156,15 @@ impl Executor {
     }
 
     /// Ends the turn of a command that may have a journal. Returns whether it has one.
-    pub(super) fn decide_journal(&mut self, address: &Address, next: Stage, state: State) -> bool {
+    pub(super) fn decide_journal(
+        &mut self,
+        address: &Address,
+        next: JournalStage,
+        state: JournalState,
+    ) -> bool {
         let is_staged = matches!(
             (self.journals.open.get(address).map(|it| &it.stage), &next),
-            (Some(Stage::Staged), _) | (Some(Stage::Refused), Stage::Removing)
+            (Some(JournalStage::Staged), _) | (Some(JournalStage::Refused), JournalStage::Removing)
         );
         if is_staged {
             self.enter(address, next, Some(state));
@@ -165,12 +173,19 @@ impl Executor {
     }
 
     /// Begins a stage, and writes or removes the header in the open record.
-    pub(super) fn enter(&mut self, address: &Address, stage: Stage, header: Option<State>) {
-        let header = header.map(|state| Header { entity: address.clone(), state });
+    pub(super) fn enter(
+        &mut self,
+        address: &Address,
+        stage: JournalStage,
+        header: Option<JournalState>,
+    ) {
+        let header = header.map(|state| JournalHeader { entity: address.clone(), state });
         self.batch
             .write(storage::journal(address), header.map(|it| encode(&it, self.setup.release)));
         self.batch.commands += 1;
-        self.journals.open.insert(address.clone(), Journal::new(stage, self.flight.proposed + 1));
+        self.journals
+            .open
+            .insert(address.clone(), OpenJournal::new(stage, self.flight.proposed + 1));
     }
 
     /// The journals that can take a step now.
@@ -179,15 +194,17 @@ impl Executor {
         let may_save = may_write && !self.splits.is_copy_behind();
         // The other half is left to the commands of durable entities.
         let may_pipeline = self.flight.count() < self.setup.knobs.records_in_flight_max / 2;
-        let is_due = move |journal: &Journal| match journal.stage {
+        let is_due = move |journal: &OpenJournal| match journal.stage {
             _ if self.journals.is_winding_down => false,
-            Stage::Saving(_) if may_pipeline => may_save,
+            JournalStage::Saving(_) if may_pipeline => may_save,
             _ if journal.written_by > self.flight.committed || journal.fetch.is_some() => false,
-            Stage::Staging(_) | Stage::Applying => may_write && !self.splits.is_draining(),
-            Stage::Staged | Stage::Refused => false,
-            Stage::Saving(_) => may_save,
-            Stage::Restoring(_) => !self.volatile.is_suspended,
-            Stage::Removing | Stage::Merging(_) | Stage::Ending => true,
+            JournalStage::Staging(_) | JournalStage::Applying => {
+                may_write && !self.splits.is_draining()
+            }
+            JournalStage::Staged | JournalStage::Refused => false,
+            JournalStage::Saving(_) => may_save,
+            JournalStage::Restoring(_) => !self.volatile.is_suspended,
+            JournalStage::Removing | JournalStage::Merging(_) | JournalStage::Ending => true,
         };
         self.journals.open.iter().filter(move |it| is_due(it.1)).map(|it| it.0)
     }
@@ -230,49 +247,58 @@ impl Executor {
         &mut self,
         ledger: &mut dyn Ledger,
         of: &Address,
-        journal: &mut Journal,
+        journal: &mut OpenJournal,
     ) -> bool {
         match (&mut journal.stage, journal.fetched.take()) {
-            (Stage::Staging(_), _)
+            (JournalStage::Staging(_), _)
                 if journal.is_refusable && self.admission == Admission::Freeing =>
             {
-                journal.stage = Stage::Refused;
+                journal.stage = JournalStage::Refused;
                 self.queue.reattached(of.clone(), self.flight.committed, Duration::ZERO);
             }
-            (Stage::Staging(rows), _) => {
+            (JournalStage::Staging(rows), _) => {
                 if self.write_parts(of, rows, &mut journal.next) {
-                    journal.stage = Stage::Staged;
+                    journal.stage = JournalStage::Staged;
                     self.queue.reattached(of.clone(), self.flight.committed, Duration::ZERO);
                 }
             }
-            (Stage::Staged | Stage::Refused, _) => unreachable!("it is never due"),
-            (Stage::Saving(rows), _) => {
+            (JournalStage::Staged | JournalStage::Refused, _) => unreachable!("it is never due"),
+            (JournalStage::Saving(rows), _) => {
                 if self.write_parts(of, rows, &mut journal.next) && self.save_replies() {
-                    self.enter(of, Stage::Restoring(self.entities.no_rows()), Some(State::Saved));
+                    self.enter(
+                        of,
+                        JournalStage::Restoring(self.entities.no_rows()),
+                        Some(JournalState::Saved),
+                    );
                 }
             }
-            (stage @ (Stage::Applying | Stage::Restoring(_) | Stage::Removing), None) => {
+            (
+                stage @ (JournalStage::Applying
+                | JournalStage::Restoring(_)
+                | JournalStage::Removing),
+                None,
+            ) => {
                 let mut range = storage::journal_parts(of, journal.next, JOURNAL_STEP_PARTS);
-                if matches!(stage, Stage::Removing) {
+                if matches!(stage, JournalStage::Removing) {
                     range = Range { order: Order::Down, limit: 1, ..range };
                 }
-                ledger.fetch(*journal.fetch.insert(self.ticket()), Want::Rows(range));
+                ledger.fetch(*journal.fetch.insert(self.ticket()), RowRequest::Rows(range));
             }
-            (Stage::Applying, Some(parts)) => journal.next = self.apply_parts(of, parts),
-            (Stage::Restoring(rows), Some(parts)) => {
+            (JournalStage::Applying, Some(parts)) => journal.next = self.apply_parts(of, parts),
+            (JournalStage::Restoring(rows), Some(parts)) => {
                 journal.next = end_of(&parts);
                 self.restore_parts(of, rows, &parts);
             }
-            (Stage::Removing, Some(last)) => {
+            (JournalStage::Removing, Some(last)) => {
                 let mut numbers = (0..end_of(&last)).rev();
                 for number in numbers.by_ref().take(STEP_ROWS) {
                     self.batch.write(storage::journal_part(of, number), None);
                 }
                 if numbers.next().is_none() {
-                    self.enter(of, Stage::Ending, None);
+                    self.enter(of, JournalStage::Ending, None);
                 }
             }
-            (Stage::Merging(rows), _) => {
+            (JournalStage::Merging(rows), _) => {
                 // An entity that is not volatile may have been evicted.
                 let Some(resident) = self.entities.get(self.entities.place(of), of) else {
                     return false;
@@ -280,7 +306,7 @@ impl Executor {
                 rows.take(STEP_ROWS).for_each(|(key, row)| resident.rows.write(&key, row));
                 return rows.peek().is_some();
             }
-            (Stage::Ending, _) => {
+            (JournalStage::Ending, _) => {
                 // Older versions of the rows may be kept there for the fetches of other entities.
                 self.overlay
                     .forget(&storage::join(&storage::entity_prefix(of), &[Part::Row as u8]));
@@ -304,7 +330,7 @@ impl Executor {
     fn apply_parts(&mut self, of: &Address, parts: Vec<(Bytes, Bytes)>) -> u64 {
         let (prefix, next) = (storage::entity_prefix(of), end_of(&parts));
         if parts.len() < JOURNAL_STEP_PARTS {
-            self.enter(of, Stage::Ending, None);
+            self.enter(of, JournalStage::Ending, None);
         }
         for (key, part) in parts {
             for write in unpack(&prefix, &part).expect("written by `pack`") {

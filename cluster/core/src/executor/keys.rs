@@ -10,12 +10,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use entity::registry::Outcome;
 use entity::sealing::Sealer;
-use entity::transaction::{Read, Want};
+use entity::transaction::{Read, RowRequest};
 use entity::{Id, Key, Time};
 
-use super::commands::LookedUp;
-use super::stored::Reply;
-use super::view::Reader;
+use super::commands::RepeatLookup;
+use super::stored::KeyedReply;
+use super::view::ShardReader;
 use crate::limits::{IDEMPOTENCY_KEY_TTL, OUTSIDE_KEYS_MAX};
 use crate::record::Write;
 use crate::request::{Answer, Failure, FirstCommand, UNCOUNTED_PREFIX};
@@ -26,7 +26,7 @@ use crate::storage;
 const SWEPT: usize = 2;
 
 /// The idempotency key of a request, with its scope and fingerprint.
-pub(super) struct Used<'a> {
+pub(super) struct KeyedRequest<'a> {
     pub(super) slot: Slot,
     pub(super) account: Id,
     pub(super) key: &'a str,
@@ -37,7 +37,7 @@ pub(super) struct Used<'a> {
 
 /// The bookkeeping for a new idempotency key, besides storing the reply.
 #[derive(Debug)]
-pub(super) struct Use {
+pub(super) struct IdempotencyKeyUsage {
     /// Number of the account's keys, without this one.
     count: u32,
     /// Writes that remove expired keys and update the counts of their accounts.
@@ -57,7 +57,7 @@ impl KeyExpiryCache {
     }
 
     /// Caches the earliest expiry that a lookup has found.
-    pub(super) fn learn(&mut self, slot: Slot, usage: &Use) {
+    pub(super) fn learn(&mut self, slot: Slot, usage: &IdempotencyKeyUsage) {
         if let Some(until) = usage.none_expires_until {
             self.0.insert(slot, until);
         }
@@ -66,18 +66,19 @@ impl KeyExpiryCache {
 
 /// Looks up an idempotency key. The error names the rows that must be fetched first.
 pub(super) fn look_up(
-    reader: &Reader<'_>,
+    reader: &ShardReader<'_>,
     key_expiry: &KeyExpiryCache,
-    used: &Used<'_>,
+    used: &KeyedRequest<'_>,
     now: Time,
-) -> Result<LookedUp, Want> {
-    let Used { slot, account, key, fingerprint, checkpoint, sealer } = *used;
-    let mut usage = Use { count: 0, sweep: Vec::new(), none_expires_until: None };
+) -> Result<RepeatLookup, RowRequest> {
+    let KeyedRequest { slot, account, key, fingerprint, checkpoint, sealer } = *used;
+    let mut usage = IdempotencyKeyUsage { count: 0, sweep: Vec::new(), none_expires_until: None };
     let mut swept_own = 0;
     let row_key = storage::reply_outside(slot, account, key);
     if let Some(row) = get(reader, &row_key)? {
-        let reply = Reply::open(sealer, &row_key, &row);
-        let (at, answer) = match reply.map(|it| Reply::decode(&it).expect("written by `keep`")) {
+        let reply = KeyedReply::open(sealer, &row_key, &row);
+        let (at, answer) = match reply.map(|it| KeyedReply::decode(&it).expect("written by `keep`"))
+        {
             Ok(it) if it.fingerprint == fingerprint => (it.at, answer_to_repeat(it, checkpoint)),
             Ok(it) => (it.at, Answer::Failure(Failure::KeyReused)),
             Err(at) => (at, Answer::Failure(Failure::Expired)),
@@ -89,7 +90,7 @@ pub(super) fn look_up(
         };
         if now.since(at) < ttl {
             probe::sometimes!(KeyAnswered);
-            return Ok(LookedUp::Known(answer));
+            return Ok(RepeatLookup::Known(answer));
         }
         // The expired key is reused: remove its old index entry, or a sweep would delete the new reply.
         usage.sweep(storage::reply_age(slot, at, account, key));
@@ -102,13 +103,13 @@ pub(super) fn look_up(
     // A refused command sweeps nothing. So a key that sweeps is accepted above the limit, or expired uncounted rows
     // could block the sweep for ever.
     if usage.count >= OUTSIDE_KEYS_MAX && weight(key) > 0 && usage.sweep.is_empty() {
-        return Ok(LookedUp::Known(Answer::Failure(Failure::TooManyKeys)));
+        return Ok(RepeatLookup::Known(Answer::Failure(Failure::TooManyKeys)));
     }
-    Ok(LookedUp::New(Some(usage)))
+    Ok(RepeatLookup::New(Some(usage)))
 }
 
 /// Only the attempt that stored a reply knows which command produced it. Any other attempt needs the stored checkpoint.
-fn answer_to_repeat(stored: Reply, checkpoint: &[u8]) -> Answer {
+fn answer_to_repeat(stored: KeyedReply, checkpoint: &[u8]) -> Answer {
     if stored.checkpoint == checkpoint || probe::mutant!(ReplyOfOtherCommand) {
         return Answer::Outcome(stored.outcome);
     }
@@ -121,7 +122,7 @@ fn weight(key: &str) -> u32 {
     u32::from(!key.starts_with(UNCOUNTED_PREFIX))
 }
 
-impl Use {
+impl IdempotencyKeyUsage {
     fn sweep(&mut self, key: Bytes) {
         self.sweep.push(Write { key, value: None });
     }
@@ -129,14 +130,14 @@ impl Use {
     /// Sweeps out expired keys of the slot, and returns how many of them were the account's own.
     fn sweep_oldest(
         &mut self,
-        reader: &Reader<'_>,
-        used: &Used<'_>,
+        reader: &ShardReader<'_>,
+        used: &KeyedRequest<'_>,
         now: Time,
-    ) -> Result<u32, Want> {
+    ) -> Result<u32, RowRequest> {
         let slot = used.slot;
         let mut swept = BTreeMap::<Id, u32>::new();
         let oldest = storage::oldest_replies(slot, probe::knob!(SweptKeys, SWEPT));
-        let Read::Ready(rows) = reader.scan(&oldest) else { return Err(Want::Rows(oldest)) };
+        let Read::Ready(rows) = reader.scan(&oldest) else { return Err(RowRequest::Rows(oldest)) };
         if rows.is_empty() {
             self.none_expires_until = Some(now + IDEMPOTENCY_KEY_TTL);
         }
@@ -161,11 +162,11 @@ impl Use {
     }
 
     /// Returns the writes that store a reply, with those of the sweep.
-    pub(super) fn keep(self, used: &Used<'_>, time: Time, outcome: &Outcome) -> Vec<Write> {
-        let Used { slot, account, key, fingerprint, checkpoint, sealer } = *used;
+    pub(super) fn keep(self, used: &KeyedRequest<'_>, time: Time, outcome: &Outcome) -> Vec<Write> {
+        let KeyedRequest { slot, account, key, fingerprint, checkpoint, sealer } = *used;
         let row_key = storage::reply_outside(slot, account, key);
-        let reply = Reply::encode(time, fingerprint, checkpoint, outcome);
-        let reply = Reply::seal(sealer, &row_key, reply);
+        let reply = KeyedReply::encode(time, fingerprint, checkpoint, outcome);
+        let reply = KeyedReply::seal(sealer, &row_key, reply);
         let mut writes = self.sweep;
         writes.push(Write { key: row_key, value: Some(reply) });
         let age = storage::reply_age(slot, time, account, key);
@@ -186,14 +187,14 @@ fn count_row(slot: Slot, account: Id, count: u32) -> Write {
     Write { key: storage::reply_count(slot, account), value }
 }
 
-fn count(reader: &Reader<'_>, slot: Slot, account: Id) -> Result<u32, Want> {
+fn count(reader: &ShardReader<'_>, slot: Slot, account: Id) -> Result<u32, RowRequest> {
     let row = get(reader, &storage::reply_count(slot, account))?;
     Ok(row.map_or(0, |row| u32::from_bytes(&row).expect("written by `count_row`")))
 }
 
-fn get(reader: &Reader<'_>, key: &Bytes) -> Result<Option<Bytes>, Want> {
+fn get(reader: &ShardReader<'_>, key: &Bytes) -> Result<Option<Bytes>, RowRequest> {
     match reader.get(key) {
         Read::Ready(row) => Ok(row),
-        Read::Miss => Err(Want::Row(key.to_vec())),
+        Read::Miss => Err(RowRequest::Row(key.to_vec())),
     }
 }

@@ -4,7 +4,7 @@ use crate::limits;
 
 /// The limits for batching and back-pressure. Correctness depends on none of them.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Knobs {
+pub struct ExecutorLimits {
     /// [`limits::QUEUE_MAX`]
     pub queue_max: usize,
     /// [`limits::BATCH_COMMANDS_MAX`]
@@ -37,7 +37,7 @@ pub struct Knobs {
     pub journal_part_bytes: usize,
 }
 
-impl Default for Knobs {
+impl Default for ExecutorLimits {
     fn default() -> Self {
         Self {
             queue_max: limits::QUEUE_MAX,

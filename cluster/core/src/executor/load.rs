@@ -41,12 +41,12 @@ pub struct HotEntity {
 /// Measures the load in fixed windows.
 #[derive(Debug, Default)]
 pub(super) struct LoadMeter {
-    open: Window,
-    closed: Window,
+    open: LoadWindow,
+    closed: LoadWindow,
 }
 
 #[derive(Debug, Default)]
-struct Window {
+struct LoadWindow {
     began: Time,
     count: u64,
     /// Misra-Gries summary of the most frequent entities.
@@ -60,7 +60,7 @@ impl LoadMeter {
             self.closed = take(&mut self.open);
             self.open.began = now;
         }
-        let Window { count, sampled, .. } = &mut self.open;
+        let LoadWindow { count, sampled, .. } = &mut self.open;
         *count += 1;
         if !count.is_multiple_of(SAMPLED_EVERY) {
             return;
@@ -79,7 +79,7 @@ impl LoadMeter {
 
     /// The last whole window, if that is recent.
     pub(super) fn report(&self, now: Time, show: impl Fn(&Address) -> String) -> Load {
-        let is_last = |it: &&Window| (WINDOW..=2 * WINDOW).contains(&now.since(it.began));
+        let is_last = |it: &&LoadWindow| (WINDOW..=2 * WINDOW).contains(&now.since(it.began));
         let Some(window) = [&self.open, &self.closed].into_iter().find(is_last) else {
             return Load::default();
         };

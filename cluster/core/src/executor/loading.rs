@@ -1,38 +1,38 @@
 //! Loading of a shard at takeover: rows that have to be in memory before the first command.
 
 use bytes::Bytes;
-use entity::transaction::{Order, Range, Want};
+use entity::transaction::{Order, Range, RowRequest};
 use entity::{Key, Time};
 
-use super::queue::Work;
-use super::shard::{Executor, Phase};
+use super::queue::WorkItem;
+use super::shard::{Executor, ExecutorPhase};
 use super::stored::decode;
-use crate::ledger::{Fetched, Ledger};
-use crate::sharing::{Residence, Stage};
+use crate::ledger::{FetchResult, Ledger};
+use crate::sharing::{Residence, ResidenceStage};
 use crate::slots::ShardId;
 use crate::storage::{self, Class};
 
 impl Executor {
     /// Begins to load.
     pub(super) fn load(&mut self, ledger: &mut dyn Ledger) {
-        self.phase = Phase::Loading;
+        self.phase = ExecutorPhase::Loading;
         self.read_on(ledger, &storage::in_memory().0);
     }
 
     fn read_on(&mut self, ledger: &mut dyn Ledger, from: &Bytes) {
         let (from, to) = (from.to_vec(), storage::in_memory().1.to_vec());
         let range = Range { from, to, order: Order::Up, limit: self.setup.knobs.load_rows };
-        ledger.fetch(self.ticket(), Want::Rows(range));
+        ledger.fetch(self.ticket(), RowRequest::Rows(range));
     }
 
     /// Loads a page of rows, then fetches the next page or confirms the activation.
-    pub(super) fn loaded(&mut self, ledger: &mut dyn Ledger, fetched: Fetched) {
+    pub(super) fn loaded(&mut self, ledger: &mut dyn Ledger, fetched: FetchResult) {
         // Loading fetches only ranges.
-        let Fetched::Rows(rows) = fetched else { return };
+        let FetchResult::Rows(rows) = fetched else { return };
         for (key, row) in &rows {
             // The shard may have left this group: the cluster metadata that placed it here may be stale.
             if storage::is_residence(key)
-                && decode::<Residence>(row).stage != Stage::Serving
+                && decode::<Residence>(row).stage != ResidenceStage::Serving
                 && !probe::mutant!(SealIgnored)
             {
                 return self.end(None);
@@ -99,13 +99,13 @@ impl Executor {
     /// consistent only if no other activation has begun meanwhile.
     fn confirm(&mut self, ledger: &mut dyn Ledger) {
         let ticket = self.ticket();
-        self.phase = Phase::Confirming { ticket };
+        self.phase = ExecutorPhase::Confirming { ticket };
         ledger.barrier(ticket);
     }
 
     /// Starts serving, once the loaded state is complete and confirmed.
     pub(super) fn serve(&mut self) {
-        self.phase = Phase::Serving;
+        self.phase = ExecutorPhase::Serving;
         self.route_as_stored();
         for fault in self.monitor.as_ref().map_or_default(|it| it.faults()) {
             self.note_fault(&fault);
@@ -126,9 +126,9 @@ impl Executor {
     pub(super) fn deliver_to_self(&mut self, envelope: crate::envelope::Envelope) {
         let own: ShardId = self.setup.shard;
         match self.inbox.arrive(own, envelope, usize::MAX) {
-            super::inbox::Arrival::Queue => self.queue.push(Work::Link(own)),
-            super::inbox::Arrival::Kept => {}
-            super::inbox::Arrival::Repeated | super::inbox::Arrival::Early => {
+            super::inbox::EnvelopeArrival::Queue => self.queue.push(WorkItem::Link(own)),
+            super::inbox::EnvelopeArrival::Kept => {}
+            super::inbox::EnvelopeArrival::Repeated | super::inbox::EnvelopeArrival::Early => {
                 unreachable!("a shard sends to itself in order")
             }
         }

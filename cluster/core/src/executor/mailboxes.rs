@@ -10,10 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use entity::Id;
 
-use super::control::Awaited;
-use super::messages::Message;
+use super::control::LinkWaitReason;
+use super::messages::InboundMessage;
 use super::operate::is_for_shard;
-use super::queue::Work;
+use super::queue::WorkItem;
 use super::shard::Executor;
 use super::stored::{WakeUp, encode};
 use crate::slots::{ShardId, Slot};
@@ -26,7 +26,7 @@ const OVERHEAD_BYTES: usize = 256;
 #[derive(Default)]
 pub(super) struct Mailboxes {
     /// By the key of the receiver.
-    lines: BTreeMap<Vec<u8>, Line>,
+    lines: BTreeMap<Vec<u8>, EntityMailbox>,
     bytes: usize,
     /// The links that have waited for mailbox space. Each may add one message, even if another link took the space
     /// first.
@@ -36,7 +36,7 @@ pub(super) struct Mailboxes {
 }
 
 /// One mailbox. The keys of its rows sort by time.
-struct Line {
+struct EntityMailbox {
     /// Key of its first row, which is kept among the due wake-ups.
     first: Bytes,
     rest: BTreeMap<Bytes, WakeUp>,
@@ -66,7 +66,7 @@ impl Mailboxes {
 
 impl Executor {
     /// Whether a message of a link has to go through a mailbox.
-    pub(super) fn needs_mailbox(&self, link: ShardId, message: &Message) -> bool {
+    pub(super) fn needs_mailbox(&self, link: ShardId, message: &InboundMessage) -> bool {
         let has_one = self.mailboxes.lines.contains_key(&message.to.key)
             && !is_for_shard(&message.to)
             && !probe::mutant!(MailboxOvertaken);
@@ -82,34 +82,38 @@ impl Executor {
     }
 
     /// Moves the next message of a link to its mailbox. Without room the link waits, which slows its senders.
-    pub(super) fn divert(&mut self, link: ShardId, message: Message) {
+    pub(super) fn divert(&mut self, link: ShardId, message: InboundMessage) {
         if !self.mailboxes.waited.remove(&link) && !self.has_mailbox_room() {
             self.mailboxes.waited.insert(link);
-            self.splits.waiting.insert(link, Awaited::Mailbox);
+            self.splits.waiting.insert(link, LinkWaitReason::Mailbox);
         } else if let Some(work) = self.move_to_mailbox(link, message) {
             self.queue.push(work);
         }
     }
 
     /// The next message of a link has begun a detached run. Returns the work that will take its result.
-    pub(super) fn release_link(&mut self, link: ShardId) -> Work {
+    pub(super) fn release_link(&mut self, link: ShardId) -> WorkItem {
         if self.has_mailbox_room() && !self.mailboxes.running.contains(&link) {
             let first = self.move_to_mailbox(link, self.head_message(link));
             return first.expect("or it would not have run");
         }
         self.mailboxes.running.insert(link);
-        Work::Link(link)
+        WorkItem::Link(link)
     }
 
     /// Returns the work for the message, if it is the first one in its mailbox.
-    fn move_to_mailbox(&mut self, link: ShardId, message: Message) -> Option<Work> {
+    fn move_to_mailbox(&mut self, link: ShardId, message: InboundMessage) -> Option<WorkItem> {
         let (key, row) = self.store_message(link, message);
         self.add_to_mailbox(key, row)
     }
 
     /// Stores the next message of a link among the wake-ups, and advances the link.
-    pub(super) fn store_message(&mut self, link: ShardId, message: Message) -> (Bytes, WakeUp) {
-        let Message { from, to, command, body, refused, sent } = message;
+    pub(super) fn store_message(
+        &mut self,
+        link: ShardId,
+        message: InboundMessage,
+    ) -> (Bytes, WakeUp) {
+        let InboundMessage { from, to, command, body, refused, sent } = message;
         let at = self.next_time(sent);
         let key = storage::wake_up(Slot::of(&to.key), at, Id::of_record(at, self.setup.shard.0, 0));
         let row = WakeUp { to, command, body: body.into(), from: Some(from), refused };
@@ -176,28 +180,31 @@ impl Executor {
             line.first = key.clone();
             // It goes to the entity's own queue: in the shard's queue, a mailbox would drain more slowly than its links
             // fill it.
-            self.queue.push_to(&next.to, Work::WakeUp(key.clone()), self.flight.committed);
+            self.queue.push_to(&next.to, WorkItem::WakeUp(key.clone()), self.flight.committed);
             self.due.insert(key, next);
         } else {
             self.mailboxes.lines.remove(&row.to.key);
         }
         if self.mailboxes.bytes < self.setup.knobs.outbox_bytes_soft {
-            self.resume_links(Awaited::Mailbox);
+            self.resume_links(LinkWaitReason::Mailbox);
         }
     }
 
-    fn add_to_mailbox(&mut self, key: Bytes, row: WakeUp) -> Option<Work> {
+    fn add_to_mailbox(&mut self, key: Bytes, row: WakeUp) -> Option<WorkItem> {
         self.mailboxes.bytes += bytes_of(&row);
         if let Some(line) = self.mailboxes.lines.get_mut(&row.to.key) {
             line.takes_timers |= row.from.is_none();
             line.rest.insert(key, row);
             return None;
         }
-        let line =
-            Line { first: key.clone(), rest: BTreeMap::new(), takes_timers: row.from.is_none() };
+        let line = EntityMailbox {
+            first: key.clone(),
+            rest: BTreeMap::new(),
+            takes_timers: row.from.is_none(),
+        };
         self.mailboxes.lines.insert(row.to.key.clone(), line);
         self.due.insert(key.clone(), row);
-        Some(Work::WakeUp(key))
+        Some(WorkItem::WakeUp(key))
     }
 }
 

@@ -7,15 +7,15 @@ use entity::limits::ENTITY_KEY_BYTES_MAX;
 use entity::registry::Entry;
 use entity::{Address, Caller, Id, Problem, Refusal, Time};
 
-use super::control::Awaited;
-use super::interface::Output;
+use super::control::LinkWaitReason;
+use super::interface::ExecutorOutput;
 use super::operate::is_for_shard;
 use super::outbox::resend_after;
-use super::queue::Work;
-use super::run::{Executed, Run};
+use super::queue::WorkItem;
+use super::run::{CommandResult, CommandRun};
 use super::shard::Executor;
 use super::stored::{WakeUp, decode, encode};
-use super::turns::Attempt;
+use super::turns::AttemptResult;
 use super::view::FetchedRows;
 use crate::envelope::{DeadLetter, Parcel, Refused};
 use crate::ledger::Ledger;
@@ -25,7 +25,7 @@ use crate::slots::{META, ShardId, Slot};
 use crate::storage;
 
 /// A single message, unpacked from its envelope or its stored row.
-pub(super) struct Message {
+pub(super) struct InboundMessage {
     pub(super) from: Address,
     pub(super) to: Address,
     pub(super) command: u16,
@@ -35,7 +35,7 @@ pub(super) struct Message {
     pub(super) sent: Time,
 }
 
-impl Message {
+impl InboundMessage {
     /// The message of a stored row. A timer is one from the entity to itself.
     pub(super) fn of(key: &Bytes, row: WakeUp) -> Self {
         Self {
@@ -58,7 +58,7 @@ impl Executor {
         ledger: &mut dyn Ledger,
         from: ShardId,
         fetched: &FetchedRows,
-    ) -> Attempt {
+    ) -> AttemptResult {
         let message = self.head_message(from);
         let caller = Caller::Entity(message.from.clone());
         let is_held = self.quarantines.holds(&message.to, Some(&message.from));
@@ -66,21 +66,21 @@ impl Executor {
             self.next_time(message.sent);
             if let Err(awaited) = self.control(from, decode(&message.body)) {
                 self.splits.waiting.insert(from, awaited);
-                return Attempt::Done;
+                return AttemptResult::Done;
             }
-            Attempt::Done
+            AttemptResult::Done
         } else if is_held && !self.has_parking_room(&message.to.key) {
             // The link must not block until an operator releases the entity.
             self.give_up(&message, &Failure::Quarantined.problem());
-            Attempt::Done
+            AttemptResult::Done
         } else if self.needs_mailbox(from, &message) {
             self.load.count(&message.to, self.now);
             self.divert(from, message);
-            return Attempt::Done;
+            return AttemptResult::Done;
         } else if is_held {
             let (key, row) = self.store_message(from, message);
             self.quarantines.park(key, row);
-            return Attempt::Done;
+            return AttemptResult::Done;
         } else if self.has_key(&message.to.key) {
             self.load.count(&message.to, self.now);
             let may_wait = self.has_parking_room(&message.to.key);
@@ -91,35 +91,40 @@ impl Executor {
         } else {
             self.forward(from, message, &caller)
         };
-        let Attempt::Done = attempt else { return attempt };
+        let AttemptResult::Done = attempt else { return attempt };
         self.advance_link(from);
-        Attempt::Done
+        AttemptResult::Done
     }
 
     /// Advances a link by one message, in the open record.
     pub(super) fn advance_link(&mut self, from: ShardId) {
         self.inbox.advance(from);
         self.mailboxes.running.remove(&from);
-        self.resume_links(Awaited::Link(from));
+        self.resume_links(LinkWaitReason::Link(from));
         if probe::mutant!(AckEarly) && from != self.setup.shard {
             let number = self.inbox.handled(from);
-            self.outputs.push_back(Output::Acknowledge { to: from, number });
+            self.outputs.push_back(ExecutorOutput::Acknowledge { to: from, number });
         }
         self.batch.commands += 1;
         if self.inbox.head(from).is_some() {
-            self.queue.push(Work::Link(from));
+            self.queue.push(WorkItem::Link(from));
         } else {
             self.inbox.leave_line(from);
         }
     }
 
     /// Forwards a message to the shard that has taken over the slot of its receiver.
-    fn forward(&mut self, link: ShardId, message: Message, caller: &Caller) -> Attempt {
-        let Message { from, to, command, body, refused, sent } = message;
+    fn forward(
+        &mut self,
+        link: ShardId,
+        message: InboundMessage,
+        caller: &Caller,
+    ) -> AttemptResult {
+        let InboundMessage { from, to, command, body, refused, sent } = message;
         // The shard's messages to itself were already sent to the child with the handover.
         let is_due = link != self.setup.shard;
         if is_due && !self.may_send(caller) {
-            return Attempt::Postpone;
+            return AttemptResult::Postpone;
         }
         self.next_time(sent);
         if is_due {
@@ -129,13 +134,13 @@ impl Executor {
             let parcel = Parcel { from, kind, command, body, targets, refused };
             self.batch.send_traced(heir, parcel, self.spans.context());
         }
-        Attempt::Done
+        AttemptResult::Done
     }
 
-    pub(super) fn head_message(&self, from: ShardId) -> Message {
+    pub(super) fn head_message(&self, from: ShardId) -> InboundMessage {
         let (envelope, n) = self.inbox.head(from).expect("a link in line has a head");
         let (parcel, key) = envelope.message(n).expect("envelopes are never empty");
-        Message {
+        InboundMessage {
             from: parcel.from.clone(),
             to: Address { kind: parcel.kind, key: key.to_vec() },
             command: parcel.command,
@@ -152,29 +157,33 @@ impl Executor {
         ledger: &mut dyn Ledger,
         key: &Bytes,
         fetched: &FetchedRows,
-    ) -> Attempt {
+    ) -> AttemptResult {
         if self.set_aside(key) {
             self.spans.put_off(key, None);
-            return Attempt::Done;
+            return AttemptResult::Done;
         }
         let row = self.due[key].clone();
         let caller = row.from.clone().map_or(Caller::Itself, Caller::Entity);
-        let Some(attempt) = self.handle(ledger, &Message::of(key, row), &caller, fetched, true)
+        let Some(attempt) =
+            self.handle(ledger, &InboundMessage::of(key, row), &caller, fetched, true)
         else {
             return self.wake_up(ledger, key, fetched);
         };
         match attempt {
-            Attempt::Done => {
+            AttemptResult::Done => {
                 probe::sometimes!(WokenUp);
                 self.take_due(key);
                 self.batch.write(key.clone(), None);
                 self.batch.commands += 1;
             }
             // A timer may wait for long, and the messages in its mailbox must not.
-            Attempt::Postpone | Attempt::Hold if caller == Caller::Itself => {
+            AttemptResult::Postpone | AttemptResult::Hold if caller == Caller::Itself => {
                 self.leave_mailbox(key, &self.due[key].clone());
             }
-            Attempt::Postpone | Attempt::Hold | Attempt::Miss(_) | Attempt::Detached => {}
+            AttemptResult::Postpone
+            | AttemptResult::Hold
+            | AttemptResult::Miss(_)
+            | AttemptResult::Detached => {}
         }
         attempt
     }
@@ -197,16 +206,16 @@ impl Executor {
     fn handle(
         &mut self,
         ledger: &dyn Ledger,
-        message: &Message,
+        message: &InboundMessage,
         caller: &Caller,
         fetched: &FetchedRows,
         may_wait: bool,
-    ) -> Option<Attempt> {
+    ) -> Option<AttemptResult> {
         if let Some(problem) = self.why_undeliverable(message) {
             self.give_up(message, &problem);
-            return Some(Attempt::Done);
+            return Some(AttemptResult::Done);
         }
-        let run = Run {
+        let run = CommandRun {
             to: &message.to,
             place: self.entities.place(&message.to),
             caller,
@@ -215,45 +224,47 @@ impl Executor {
             after: message.sent,
         };
         match self.execute(ledger, &run, fetched) {
-            Executed::Miss(want) => return Some(Attempt::Miss(want)),
-            Executed::Detached => return Some(Attempt::Detached),
-            Executed::Replied { effects, changed, time, .. } => {
+            CommandResult::Miss(want) => return Some(AttemptResult::Miss(want)),
+            CommandResult::Detached => return Some(AttemptResult::Detached),
+            CommandResult::Replied { effects, changed, time, .. } => {
                 if !effects.messages.is_empty() && !self.may_send(caller) {
                     probe::sometimes!(Postponed);
-                    return Some(Attempt::Postpone);
+                    return Some(AttemptResult::Postpone);
                 }
                 self.accept(&run, effects, changed, time);
             }
-            Executed::Refused { refusal, .. } => {
+            CommandResult::Refused { refusal, .. } => {
                 let command = self.command_entry(message).problem;
                 let problem = command(&refusal).expect("encoded by the contract's entity");
                 self.give_up(message, &problem);
             }
-            Executed::Failed(Failure::Overloaded) => {
+            CommandResult::Failed(Failure::Overloaded) => {
                 self.is_backing_off = true;
-                return Some(Attempt::Postpone);
+                return Some(AttemptResult::Postpone);
             }
-            Executed::Failed(Failure::Malformed) if self.is_application_upgrading() => {
+            CommandResult::Failed(Failure::Malformed) if self.is_application_upgrading() => {
                 if matches!(caller, Caller::Itself) {
-                    return Some(Attempt::Hold);
+                    return Some(AttemptResult::Hold);
                 }
                 let since = message.sent.max(*self.release_missed_at.get_or_insert(self.now));
                 if self.now < since + FINALIZE_GRACE {
                     self.is_backing_off = true;
-                    return Some(Attempt::Postpone);
+                    return Some(AttemptResult::Postpone);
                 }
                 self.give_up(message, &entity::operation::not_finalized());
             }
-            Executed::Panicked(text) => {
+            CommandResult::Panicked(text) => {
                 return self.failed(message, &run, &Failure::Panicked, &text, may_wait);
             }
-            Executed::Failed(failure) => return self.failed(message, &run, &failure, "", may_wait),
+            CommandResult::Failed(failure) => {
+                return self.failed(message, &run, &failure, "", may_wait);
+            }
         }
-        Some(Attempt::Done)
+        Some(AttemptResult::Done)
     }
 
     /// The problem of a message that this program has no handler for.
-    fn why_undeliverable(&self, message: &Message) -> Option<Problem> {
+    fn why_undeliverable(&self, message: &InboundMessage) -> Option<Problem> {
         let kind = message.to.kind;
         let is_missing = self.setup.registry.kind(kind).is_none();
         // This leaves no dead letter, because a redrive would run a step that its saga has abandoned. So it is logged.
@@ -275,12 +286,12 @@ impl Executor {
     /// Keeps failed work that a corrected program could run, and treats any other as undeliverable.
     fn failed(
         &mut self,
-        message: &Message,
-        run: &Run<'_>,
+        message: &InboundMessage,
+        run: &CommandRun<'_>,
         failure: &Failure,
         panic: &str,
         may_wait: bool,
-    ) -> Option<Attempt> {
+    ) -> Option<AttemptResult> {
         let may_wait = may_wait && self.setup.shard != META && !probe::mutant!(QuarantineDropsWork);
         // A sender that has asked for refusals gets one, like the caller of a request.
         if may_wait && *failure == Failure::Panicked && message.refused.is_none() {
@@ -292,7 +303,7 @@ impl Executor {
             self.quarantine_partly(run, "is disabled until this node is restarted");
         } else {
             self.give_up(message, &failure.problem());
-            return Some(Attempt::Done);
+            return Some(AttemptResult::Done);
         }
         None
     }
@@ -340,7 +351,7 @@ impl Executor {
         is_let_through
     }
 
-    fn is_understood(&self, message: &Message) -> bool {
+    fn is_understood(&self, message: &InboundMessage) -> bool {
         let key = &message.to.key;
         self.setup.registry.kind(message.to.kind).is_some_and(|family| {
             let is_key = key.len() <= ENTITY_KEY_BYTES_MAX && (family.is_key)(key);
@@ -348,14 +359,14 @@ impl Executor {
         })
     }
 
-    fn command_entry(&self, message: &Message) -> &Entry {
+    fn command_entry(&self, message: &InboundMessage) -> &Entry {
         let command = self.family(message.to.kind).command(message.command);
         command.expect("looked up before it ran")
     }
 
     /// Handles an undeliverable message: notifies its sender, if that asked for it; otherwise stores
     /// a dead letter.
-    pub(super) fn give_up(&mut self, message: &Message, problem: &Problem) {
+    pub(super) fn give_up(&mut self, message: &InboundMessage, problem: &Problem) {
         self.spans.give_up(problem.class.code, message.refused.is_some());
         if let Some(refused) = &message.refused {
             probe::sometimes!(RefusalReturned);

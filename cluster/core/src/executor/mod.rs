@@ -76,12 +76,12 @@ mod workers;
 
 pub(crate) use control::Control;
 pub use events::EventGap;
-pub use interface::{Admission, Input, Output, Setup, Status};
-pub use knobs::Knobs;
+pub use interface::{Admission, ExecutorInput, ExecutorOutput, ExecutorSetup, ExecutorStatus};
+pub use knobs::ExecutorLimits;
 pub use load::{HotEntity, Load};
 pub use monitor::{FaultCause, HandlerFault, HandlerRun, Monitor};
-pub use replica::Replica;
+pub use replica::ReplicaSnapshot;
 pub use shard::Executor;
 pub(crate) use split::Routing;
 pub(crate) use stored::LinkIn;
-pub use workers::{DetachedRun, Finished, Workers};
+pub use workers::{DetachedRun, FinishedRun, Workers};

@@ -8,8 +8,8 @@ use std::cell::Cell;
 use std::fmt;
 
 use bytes::Bytes;
-use entity::registry::{Ran, Registry};
-use entity::transaction::{Range, Read, Scope, State};
+use entity::registry::{HandlerResult, Registry};
+use entity::transaction::{Range, Read, RowSource, TransactionScope};
 use entity::{Address, Time, data};
 
 /// Watches handlers. The calls for one run come from the thread that runs it, and have to take only nanoseconds.
@@ -115,12 +115,13 @@ impl HandlerRun<'_> {
     pub(super) fn watch_handler(
         &self,
         monitor: Option<&dyn Monitor>,
-        scope: &Scope<'_>,
-        handler: impl FnOnce(&Scope<'_>) -> Ran,
-    ) -> (Ran, bool) {
+        scope: &TransactionScope<'_>,
+        handler: impl FnOnce(&TransactionScope<'_>) -> HandlerResult,
+    ) -> (HandlerResult, bool) {
         let Some(monitor) = monitor else { return (handler(scope), false) };
         let rows = MonitoredRows { rows: scope.state, monitor, is_overdue: Cell::new(false) };
-        let ran = self.watch(Some(monitor), || handler(&Scope { state: &rows, ..*scope }));
+        let ran =
+            self.watch(Some(monitor), || handler(&TransactionScope { state: &rows, ..*scope }));
         (ran, rows.is_overdue.get())
     }
 }
@@ -134,7 +135,7 @@ impl Drop for EndOnDrop<'_> {
 }
 
 struct MonitoredRows<'a> {
-    rows: &'a dyn State,
+    rows: &'a dyn RowSource,
     monitor: &'a dyn Monitor,
     is_overdue: Cell<bool>,
 }
@@ -148,7 +149,7 @@ impl MonitoredRows<'_> {
     }
 }
 
-impl State for MonitoredRows<'_> {
+impl RowSource for MonitoredRows<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         self.read(|| self.rows.get(key))
     }

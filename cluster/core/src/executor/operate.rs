@@ -4,8 +4,8 @@ use bytes::Bytes;
 use entity::event::EventType;
 use entity::inspection::HIDDEN;
 use entity::limits::ENTITY_KEY_BYTES_MAX;
-use entity::registry::{Family, Outcome};
-use entity::transaction::{Order, Range, Read, Want};
+use entity::registry::{KindDescriptor, Outcome};
+use entity::transaction::{Order, Range, Read, RowRequest};
 use entity::{
     Address, Caller, Command, Data, Id, Key, Kind, Offset, Query, Refusal,
     Release as ClusterRelease,
@@ -14,7 +14,7 @@ use entity::{
 use super::inspect::find_dead_letters;
 use super::shard::Executor;
 use super::stored::{QuarantineState, decode};
-use super::view::{FetchedRows, Reader};
+use super::view::{FetchedRows, ShardReader};
 use crate::credentials::{FindLocked, Reseal};
 use crate::envelope::{DeadLetter, Parcel};
 use crate::events::{
@@ -80,16 +80,16 @@ pub(super) fn is_understood(request: &Request) -> bool {
 }
 
 /// Why a request has no outcome yet, or none at all.
-pub(super) enum Missing {
+pub(super) enum ShardRequestError {
     /// A row has to be fetched first.
-    Row(Want),
+    Row(RowRequest),
     /// Its handler runs detached, or it waits for a journal.
     Detached,
     /// The request fails with this.
     Failure(Failure),
 }
 
-type Done<R, E> = Result<Result<R, E>, Missing>;
+type Done<R, E> = Result<Result<R, E>, ShardRequestError>;
 
 impl Executor {
     /// Executes a command that is addressed to the shard itself.
@@ -98,7 +98,7 @@ impl Executor {
         ledger: &dyn Ledger,
         request: &Request,
         fetched: &FetchedRows,
-    ) -> Result<Outcome, Missing> {
+    ) -> Result<Outcome, ShardRequestError> {
         match request.tag {
             Redrive::TAG => {
                 let Redrive { id } = read(&request.body)?;
@@ -134,7 +134,7 @@ impl Executor {
         ledger: &dyn Ledger,
         request: &Request,
         fetched: &FetchedRows,
-    ) -> Result<Outcome, Missing> {
+    ) -> Result<Outcome, ShardRequestError> {
         match request.tag {
             ListDeadLetters::TAG => {
                 let ListDeadLetters { after } = read(&request.body)?;
@@ -190,14 +190,18 @@ impl Executor {
                 let measured = measure(&self.reader(ledger, fetched), read(&request.body)?)?;
                 Ok(outcome::<_, entity::Never>(&Ok(measured)))
             }
-            _ => Err(Missing::Failure(Failure::Malformed)),
+            _ => Err(ShardRequestError::Failure(Failure::Malformed)),
         }
     }
 
     /// Offsets of the last items of several streams.
-    fn positions(&self, reader: &Reader<'_>, query: &Positions) -> Result<Lengths, Missing> {
+    fn positions(
+        &self,
+        reader: &ShardReader<'_>,
+        query: &Positions,
+    ) -> Result<Lengths, ShardRequestError> {
         if query.streams.len() > POSITIONS_MAX {
-            return Err(Missing::Failure(Failure::Malformed));
+            return Err(ShardRequestError::Failure(Failure::Malformed));
         }
         let lasts = query.streams.iter().map(|of| match of.entity.kind {
             Shards::TAG => Ok(self.events.last()),
@@ -207,17 +211,21 @@ impl Executor {
     }
 
     /// Offset of the last item of a stream.
-    fn position(&self, reader: &Reader<'_>, of: &StreamId) -> Result<Offset, Missing> {
+    fn position(
+        &self,
+        reader: &ShardReader<'_>,
+        of: &StreamId,
+    ) -> Result<Offset, ShardRequestError> {
         if !self.has_key(&of.entity.key) {
-            return Err(Missing::Failure(Failure::Moved));
+            return Err(ShardRequestError::Failure(Failure::Moved));
         }
         let key = storage::stream_length(of);
         match reader.get(&key) {
             Read::Ready(None) => Ok(Offset(0)),
             Read::Ready(Some(bytes)) => {
-                Offset::from_bytes(&bytes).ok_or(Missing::Failure(Failure::Unreadable))
+                Offset::from_bytes(&bytes).ok_or(ShardRequestError::Failure(Failure::Unreadable))
             }
-            Read::Miss => Err(Missing::Row(Want::Row(key.to_vec()))),
+            Read::Miss => Err(ShardRequestError::Row(RowRequest::Row(key.to_vec()))),
         }
     }
 
@@ -226,12 +234,12 @@ impl Executor {
         ledger: &dyn Ledger,
         after: Id,
         fetched: &FetchedRows,
-    ) -> Result<DeadLetterPage, Missing> {
+    ) -> Result<DeadLetterPage, ShardRequestError> {
         let limit = probe::knob!(LettersPage, DEAD_LETTERS_PAGE);
         let range = storage::dead_letters(after, limit);
         let rows = match self.reader(ledger, fetched).scan(&range) {
             Read::Ready(rows) => rows,
-            Read::Miss => return Err(Missing::Row(Want::Rows(range))),
+            Read::Miss => return Err(ShardRequestError::Row(RowRequest::Rows(range))),
         };
         let views = rows.iter().map(|(key, row)| {
             let id = storage::dead_letter_of(key).expect("written by `give_up`");
@@ -246,7 +254,7 @@ impl Executor {
     fn view(&self, id: Id, letter: DeadLetter) -> DeadLetterView {
         let family = self.setup.registry.kind(letter.to.kind);
         let command = family.and_then(|family| family.command(letter.command));
-        let (body, detail) = if family.is_some_and(Family::hides_dead_letters) {
+        let (body, detail) = if family.is_some_and(KindDescriptor::hides_dead_letters) {
             (format!("{HIDDEN:?}"), HIDDEN.to_owned())
         } else {
             (command.map_or_else(String::new, |it| it.show_redacted(&letter.body)), letter.detail)
@@ -282,7 +290,7 @@ impl Executor {
         let row = match self.reader(ledger, fetched).get(&key) {
             Read::Ready(Some(row)) => row,
             Read::Ready(None) => return Ok(Err(DeadLetterError::Unknown)),
-            Read::Miss => return Err(Missing::Row(Want::Row(key.to_vec()))),
+            Read::Miss => return Err(ShardRequestError::Row(RowRequest::Row(key.to_vec()))),
         };
         self.write_row(key, None);
         self.count_dead_letters(-1);
@@ -302,12 +310,16 @@ impl Executor {
         self.batch.send(shard, parcel);
     }
 
-    fn event_page(&self, reader: &Reader<'_>, after: Option<Offset>) -> Result<EventPage, Missing> {
+    fn event_page(
+        &self,
+        reader: &ShardReader<'_>,
+        after: Option<Offset>,
+    ) -> Result<EventPage, ShardRequestError> {
         let from = Offset(after.map_or(1, |it| it.0.saturating_add(1)));
         let range = storage::events(from, EVENTS_PAGE);
         let rows = match reader.scan(&range) {
             Read::Ready(rows) => rows,
-            Read::Miss => return Err(Missing::Row(Want::Rows(range))),
+            Read::Miss => return Err(ShardRequestError::Row(RowRequest::Rows(range))),
         };
         let view = |(key, row): &(Bytes, Bytes)| {
             let offset = storage::stream_offset(key).expect("written by `log_event`");
@@ -347,7 +359,7 @@ impl Executor {
     }
 
     /// Executes a command about the quarantine or the pending work of an entity.
-    fn manage_entity(&mut self, request: &Request) -> Result<Outcome, Missing> {
+    fn manage_entity(&mut self, request: &Request) -> Result<Outcome, ShardRequestError> {
         let done = match request.tag {
             Release::TAG => {
                 let Release { kind, key } = read(&request.body)?;
@@ -369,7 +381,7 @@ impl Executor {
                 let ReportFault { fault } = read(&request.body)?;
                 self.check_shard(&fault.entity).map(|()| self.note_fault(&fault))
             }
-            _ => return Err(Missing::Failure(Failure::Malformed)),
+            _ => return Err(ShardRequestError::Failure(Failure::Malformed)),
         };
         Ok(outcome(&done))
     }
@@ -393,13 +405,13 @@ impl Executor {
 }
 
 fn measure(
-    reader: &Reader<'_>,
+    reader: &ShardReader<'_>,
     MeasureSlot { from, end }: MeasureSlot,
-) -> Result<Measured, Missing> {
+) -> Result<Measured, ShardRequestError> {
     let to = end.min(SLOTS).to_bytes();
     let range = Range { from: from.min(to.clone()), to, order: Order::Up, limit: SPLIT_PAGE_ROWS };
     let Read::Ready(mut rows) = reader.scan(&range) else {
-        return Err(Missing::Row(Want::Rows(range)));
+        return Err(ShardRequestError::Row(RowRequest::Rows(range)));
     };
     let slot_of = |(key, _): &(Bytes, Bytes)| u16::from_bytes(key.first_chunk::<2>()?);
     let slot = rows.first().and_then(slot_of);
@@ -409,7 +421,11 @@ fn measure(
     Ok(Measured { slot, bytes, next: last.map(|(key, _)| storage::join(key, &[0]).to_vec()) })
 }
 
-fn page(reader: &Reader<'_>, wanted: &ReadStream, last: Offset) -> Result<StreamPage, Missing> {
+fn page(
+    reader: &ShardReader<'_>,
+    wanted: &ReadStream,
+    last: Offset,
+) -> Result<StreamPage, ShardRequestError> {
     let limit = usize::from(wanted.limit).min(probe::knob!(PageItems, PAGE_ITEMS_MAX));
     let range = match wanted.of.entity.kind {
         Shards::TAG => storage::events(wanted.from, limit),
@@ -417,7 +433,7 @@ fn page(reader: &Reader<'_>, wanted: &ReadStream, last: Offset) -> Result<Stream
     };
     let rows = match reader.scan(&range) {
         Read::Ready(rows) => rows,
-        Read::Miss => return Err(Missing::Row(Want::Rows(range))),
+        Read::Miss => return Err(ShardRequestError::Row(RowRequest::Rows(range))),
     };
     let mut bytes = 0;
     let fits = |(_, item): &(Bytes, Bytes)| {
@@ -427,12 +443,13 @@ fn page(reader: &Reader<'_>, wanted: &ReadStream, last: Offset) -> Result<Stream
     };
     let items = rows.into_iter().take_while(fits);
     let items = items.map(|(key, item)| Some((storage::stream_offset(&key)?, item.to_vec())));
-    let items = items.collect::<Option<_>>().ok_or(Missing::Failure(Failure::Unreadable))?;
+    let items =
+        items.collect::<Option<_>>().ok_or(ShardRequestError::Failure(Failure::Unreadable))?;
     Ok(StreamPage { last, items })
 }
 
-fn read<D: Data>(body: &Bytes) -> Result<D, Missing> {
-    D::decode(body).or(Err(Missing::Failure(Failure::Malformed)))
+fn read<D: Data>(body: &Bytes) -> Result<D, ShardRequestError> {
+    D::decode(body).or(Err(ShardRequestError::Failure(Failure::Malformed)))
 }
 
 fn outcome<R: Data, E: Refusal>(result: &Result<R, E>) -> Outcome {

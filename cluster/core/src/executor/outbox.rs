@@ -18,15 +18,15 @@ const SOON: Duration = Duration::from_millis(1);
 
 /// Envelopes that are not acknowledged, by receiver.
 #[derive(Debug, Default)]
-pub(super) struct Outbox {
-    links: BTreeMap<ShardId, Link>,
+pub(super) struct LinkOutbox {
+    links: BTreeMap<ShardId, OutboundLink>,
     bytes: usize,
     /// Rows of acknowledged envelopes, to be removed by the next record.
     removals: Vec<Bytes>,
 }
 
 #[derive(Debug, Default)]
-struct Link {
+struct OutboundLink {
     /// Number of the last envelope made.
     last: u64,
     /// Number of the last acknowledged envelope.
@@ -43,7 +43,7 @@ struct Link {
     envelopes: VecDeque<(u64, Bytes)>,
 }
 
-impl Outbox {
+impl LinkOutbox {
     /// Bytes of all envelopes that are not acknowledged.
     pub(super) fn bytes(&self) -> usize {
         self.bytes
@@ -209,14 +209,14 @@ mod tests {
     }
 
     /// Pushes and commits one envelope, and returns the numbers of all that are sent with it.
-    fn send(outbox: &mut Outbox, millis: u64) -> Vec<u64> {
+    fn send(outbox: &mut LinkOutbox, millis: u64) -> Vec<u64> {
         let number = outbox.next_number(TO);
         outbox.push(TO, number, Bytes::copy_from_slice(&number.to_be_bytes()));
         outbox.committed(TO, number);
         leaving(outbox, millis)
     }
 
-    fn leaving(outbox: &mut Outbox, millis: u64) -> Vec<u64> {
+    fn leaving(outbox: &mut LinkOutbox, millis: u64) -> Vec<u64> {
         let number = |(_, bytes): (ShardId, Bytes)| {
             u64::from_be_bytes(bytes[..].try_into().expect("a number"))
         };
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn lost_messages_are_resent_under_load() {
-        let outbox = &mut Outbox::default();
+        let outbox = &mut LinkOutbox::default();
         assert_eq!(send(outbox, 0), [1]);
         assert_eq!(send(outbox, 200), [2]);
         assert_eq!(send(outbox, 400), [3]);
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn messages_to_a_former_leader_are_resent_at_once_and_when_due() {
-        let outbox = &mut Outbox::default();
+        let outbox = &mut LinkOutbox::default();
         assert_eq!((send(outbox, 0), send(outbox, 1)), (vec![1], vec![2]));
         outbox.redirected(TO);
         assert_eq!(leaving(outbox, 2), [1, 2]);

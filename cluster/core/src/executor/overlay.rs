@@ -8,13 +8,13 @@ use entity::transaction::Range;
 /// Uncommitted rows by key. A row is dropped once its record has committed and no older read is still pending.
 #[derive(Debug, Default)]
 pub(super) struct Overlay {
-    rows: BTreeMap<Bytes, Row>,
+    rows: BTreeMap<Bytes, OverlayRow>,
     /// Which keys each record wrote, oldest record first.
     written: VecDeque<(u64, Vec<Bytes>)>,
 }
 
 /// The uncommitted value of a row.
-pub(super) enum Newest<'a> {
+pub(super) enum UncommittedValue<'a> {
     /// The row was written with this value.
     Written(&'a Bytes),
     /// The row was removed.
@@ -22,7 +22,7 @@ pub(super) enum Newest<'a> {
 }
 
 #[derive(Clone, Debug)]
-struct Row {
+struct OverlayRow {
     sequence: u64,
     value: Option<Bytes>,
 }
@@ -34,14 +34,14 @@ impl Overlay {
             Some((last, keys)) if *last == sequence => keys.push(key.clone()),
             _ => self.written.push_back((sequence, vec![key.clone()])),
         }
-        self.rows.insert(key, Row { sequence, value });
+        self.rows.insert(key, OverlayRow { sequence, value });
     }
 
     /// The newest version of a row, if it is not committed.
-    pub(super) fn get(&self, key: &[u8]) -> Option<Newest<'_>> {
+    pub(super) fn get(&self, key: &[u8]) -> Option<UncommittedValue<'_>> {
         self.rows.get(key).map(|row| match &row.value {
-            Some(value) => Newest::Written(value),
-            None => Newest::Removed,
+            Some(value) => UncommittedValue::Written(value),
+            None => UncommittedValue::Removed,
         })
     }
 

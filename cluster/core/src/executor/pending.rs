@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use entity::{Address, Id};
 
-use super::messages::Message;
+use super::messages::InboundMessage;
 use super::shard::Executor;
 use super::stored::WakeUp;
 use crate::operator::{DISCARDED, PENDING_PAGE, PendingPage, PendingView};
@@ -48,7 +48,7 @@ impl Executor {
         let Some((key, row)) = found.map(|(key, row)| (key.clone(), row.clone())) else {
             return false;
         };
-        let (is_message, message) = (row.from.is_some(), Message::of(&key, row));
+        let (is_message, message) = (row.from.is_some(), InboundMessage::of(&key, row));
         if is_message {
             let problem = DISCARDED.because("An operator has discarded the message.");
             self.give_up(&message, &problem);

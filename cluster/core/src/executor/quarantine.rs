@@ -15,7 +15,7 @@ use entity::{Address, Caller, Time};
 
 use super::mailboxes::bytes_of;
 use super::monitor::HandlerFault;
-use super::run::Run;
+use super::run::CommandRun;
 use super::shard::Executor;
 use super::stored::{QuarantineState, Quarantined, WakeUp, encode};
 use crate::limits::{FAULT_AGE_MAX, PANICS_MAX};
@@ -45,7 +45,7 @@ pub(super) struct Quarantines {
     /// Consecutive panics of the timer or message that has its entity's turn.
     pub(super) panics: BTreeMap<Address, u32>,
     /// By the key of the receivers.
-    parked: BTreeMap<Vec<u8>, Parked>,
+    parked: BTreeMap<Vec<u8>, ParkedWork>,
     parked_bytes: usize,
     pub(super) parked_timers: usize,
 }
@@ -59,7 +59,7 @@ struct PartialQuarantine {
 }
 
 #[derive(Default)]
-struct Parked {
+struct ParkedWork {
     rows: BTreeMap<Bytes, WakeUp>,
     senders: BTreeSet<Address>,
     bytes: usize,
@@ -138,7 +138,7 @@ impl Executor {
     }
 
     /// A timer or message has panicked. The next attempt sees another time and other random numbers, so there are a few.
-    pub(super) fn note_panic(&mut self, run: &Run<'_>, text: &str) {
+    pub(super) fn note_panic(&mut self, run: &CommandRun<'_>, text: &str) {
         let panics = &mut self.quarantines.panics;
         if panics.len() > COUNTED_MAX {
             panics.clear();
@@ -158,14 +158,14 @@ impl Executor {
     }
 
     /// Quarantines an entity that has failed to run a timer or message.
-    pub(super) fn quarantine_for(&mut self, run: &Run<'_>, cause: &str) {
+    pub(super) fn quarantine_for(&mut self, run: &CommandRun<'_>, cause: &str) {
         let command = self.command_name(run);
         let reason = format!("{command} {cause}");
         self.quarantine(run.to, Some(command), reason, QuarantineState::AnswersQueries);
     }
 
     /// Parks the messages of this run's sender from now on, or the timers if it is a timer.
-    pub(super) fn quarantine_partly(&mut self, run: &Run<'_>, cause: &str) {
+    pub(super) fn quarantine_partly(&mut self, run: &CommandRun<'_>, cause: &str) {
         let sender = if let Caller::Entity(it) = run.caller { Some(it.clone()) } else { None };
         self.quarantines.panics.remove(run.to);
         if let Some(partial) = self.quarantines.partial.get_mut(run.to) {
@@ -180,7 +180,7 @@ impl Executor {
         self.quarantines.partial.insert(run.to.clone(), partial);
     }
 
-    fn command_name(&self, run: &Run<'_>) -> &'static str {
+    fn command_name(&self, run: &CommandRun<'_>) -> &'static str {
         self.family(run.to.kind).command(run.command).expect("looked up before it ran").name
     }
 
@@ -276,7 +276,9 @@ impl Executor {
 
     /// Moves all parked work of a key into its mailbox. Work that still has to wait is parked again at its turn.
     pub(super) fn unpark(&mut self, key: &[u8]) {
-        let Some(Parked { rows, bytes, .. }) = self.quarantines.parked.remove(key) else { return };
+        let Some(ParkedWork { rows, bytes, .. }) = self.quarantines.parked.remove(key) else {
+            return;
+        };
         self.quarantines.parked_bytes -= bytes;
         self.quarantines.parked_timers -= rows.values().filter(|it| it.from.is_none()).count();
         self.refill_mailbox(key, rows);

@@ -4,19 +4,19 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::transaction::Want;
+use entity::transaction::RowRequest;
 use entity::{Address, Caller, Id, Time};
 
 use super::view::FetchedRows;
 use crate::fair::{FairQueue, ITEM_COST};
-use crate::ledger::Fetched;
+use crate::ledger::FetchResult;
 use crate::limits::QUEUE_RESERVED;
 use crate::request::Request;
 use crate::slots::ShardId;
 
 /// A unit of work.
 #[derive(Clone, Debug)]
-pub(super) enum Work {
+pub(super) enum WorkItem {
     /// A request from outside, with its arrival time. The ticket identifies it in the answer.
     Request { ticket: u64, request: Box<Request>, at: Time, begin_by: Duration },
     /// The next message of the link from a shard.
@@ -27,7 +27,7 @@ pub(super) enum Work {
 
 /// A flow of the fair queue: work that shares one portion of a shard's time.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) enum Flow {
+pub(super) enum FairShareKey {
     Account(Id),
     /// The requests without an account to the entities of a kind.
     Kind(u16),
@@ -35,7 +35,7 @@ pub(super) enum Flow {
     WakeUps,
 }
 
-impl Flow {
+impl FairShareKey {
     fn side(self) -> usize {
         usize::from(!matches!(self, Self::Account(_)))
     }
@@ -50,28 +50,28 @@ impl Flow {
     }
 }
 
-impl Work {
-    pub(super) fn flow(&self) -> Flow {
+impl WorkItem {
+    pub(super) fn flow(&self) -> FairShareKey {
         match self {
-            Self::Request { request, .. } => Flow::of(request),
-            Self::Link(from) => Flow::Link(*from),
-            Self::WakeUp(_) => Flow::WakeUps,
+            Self::Request { request, .. } => FairShareKey::of(request),
+            Self::Link(from) => FairShareKey::Link(*from),
+            Self::WakeUp(_) => FairShareKey::WakeUps,
         }
     }
 }
 
 /// A work item, and the rows that were fetched for it.
 #[derive(Debug)]
-pub(super) struct Turn {
-    pub(super) work: Work,
+pub(super) struct WorkTurn {
+    pub(super) work: WorkItem,
     pub(super) fetched: FetchedRows,
 }
 
 /// Work by flow, and per entity the work that waits for a row or for a detached run.
 #[derive(Debug, Default)]
-pub(super) struct Queue {
+pub(super) struct WorkQueue {
     /// The flows of accounts, and all others. Each side gets half of the time, so many accounts do not crowd out the rest.
-    ready: [FairQueue<Flow, Work>; 2],
+    ready: [FairQueue<FairShareKey, WorkItem>; 2],
     /// The time charged to each side.
     spent: [Duration; 2],
     /// Entities whose handler runs detached.
@@ -80,11 +80,11 @@ pub(super) struct Queue {
     resumable: VecDeque<Address>,
     /// Whether the last turn went to a resumable entity.
     has_resumed: bool,
-    blocked: BTreeMap<Address, Blocked>,
+    blocked: BTreeMap<Address, BlockedEntity>,
     /// The entity and the rows of each pending fetch, by ticket.
-    fetches: BTreeMap<u64, (Address, Want)>,
+    fetches: BTreeMap<u64, (Address, RowRequest)>,
     /// Work that must wait until the outbox is shorter.
-    postponed: Vec<Work>,
+    postponed: Vec<WorkItem>,
     /// When the oldest of it was postponed.
     postponed_since: Time,
     /// The number of work items, without those in `postponed`.
@@ -92,22 +92,22 @@ pub(super) struct Queue {
 }
 
 #[derive(Debug, Default)]
-struct Blocked {
+struct BlockedEntity {
     /// The last record committed when the turn of its first waiter began.
     since: u64,
     /// The waiter whose turn has begun.
-    first: Option<Work>,
-    waiters: FairQueue<Flow, Work>,
+    first: Option<WorkItem>,
+    waiters: FairQueue<FairShareKey, WorkItem>,
     /// A message blocks its whole link, so at most one other waiter goes before it.
-    links: VecDeque<Work>,
+    links: VecDeque<WorkItem>,
     was_link_last: bool,
     fetched: FetchedRows,
     /// Whether one of its waiters has had a detached run.
     is_slow: bool,
 }
 
-impl Blocked {
-    fn pop(&mut self) -> Option<Work> {
+impl BlockedEntity {
+    fn pop(&mut self) -> Option<WorkItem> {
         self.first.take().or_else(|| {
             self.was_link_last =
                 !self.links.is_empty() && (!self.was_link_last || self.waiters.is_empty());
@@ -121,19 +121,19 @@ impl Blocked {
 }
 
 /// What to handle next.
-pub(super) enum Next {
+pub(super) enum NextWork {
     /// New work.
-    Ready(Work),
+    Ready(WorkItem),
     /// The first waiter of an entity.
-    Resumed(Address, Turn),
+    Resumed(Address, WorkTurn),
 }
 
-impl Queue {
+impl WorkQueue {
     pub(super) fn len(&self) -> usize {
         self.count
     }
 
-    pub(super) fn push(&mut self, work: Work) {
+    pub(super) fn push(&mut self, work: WorkItem) {
         self.count += 1;
         let flow = work.flow();
         self.ready[flow.side()].push(flow, work);
@@ -142,14 +142,14 @@ impl Queue {
     /// Whether a request may be queued. Between `max` and twice that, only if its caller and entity have little queued.
     pub(super) fn has_room_for(&self, request: &Request, max: usize) -> bool {
         let own = || {
-            let flow = Flow::of(request);
+            let flow = FairShareKey::of(request);
             self.ready[flow.side()].of(flow).map_or(0, VecDeque::len)
                 + self.blocked.get(&request.to).map_or(0, |it| it.waiters.len())
         };
         self.count < max || self.count < 2 * max && own() < max / QUEUE_RESERVED
     }
 
-    pub(super) fn charge(&mut self, flow: Flow, cost: Duration) {
+    pub(super) fn charge(&mut self, flow: FairShareKey, cost: Duration) {
         if !probe::mutant!(CostIgnored) {
             self.ready[flow.side()].charge(flow, cost);
             self.spent[flow.side()] += cost;
@@ -180,7 +180,7 @@ impl Queue {
         self.resumable.push_back(address);
     }
 
-    pub(super) fn postpone(&mut self, work: Work, now: Time) {
+    pub(super) fn postpone(&mut self, work: WorkItem, now: Time) {
         if self.postponed.is_empty() {
             self.postponed_since = now;
         }
@@ -212,7 +212,7 @@ impl Queue {
         !self.ready.iter().all(FairQueue::is_empty)
     }
 
-    fn pop_ready(&mut self) -> Option<Work> {
+    fn pop_ready(&mut self) -> Option<WorkItem> {
         let side =
             (0..2).filter(|it| !self.ready[*it].is_empty()).min_by_key(|it| self.spent[*it])?;
         // An idle side accumulates no credit.
@@ -222,7 +222,7 @@ impl Queue {
     }
 
     /// Takes the next work, if any can run.
-    pub(super) fn next(&mut self) -> Option<Next> {
+    pub(super) fn next(&mut self) -> Option<NextWork> {
         probe::bound!("entities without a wake-up", self.orphans(), 0u64);
         // Resumed and new work alternate, or a long queue behind one entity would starve all others.
         self.has_resumed = !self.resumable.is_empty() && (!self.has_resumed || !self.has_ready());
@@ -233,11 +233,11 @@ impl Queue {
             let work = blocked.pop().expect("somebody waits");
             let fetched = std::mem::take(&mut blocked.fetched);
             self.count -= 1;
-            return Some(Next::Resumed(address, Turn { work, fetched }));
+            return Some(NextWork::Resumed(address, WorkTurn { work, fetched }));
         }
         let work = self.pop_ready()?;
         self.count -= 1;
-        Some(Next::Ready(work))
+        Some(NextWork::Ready(work))
     }
 
     /// The number of entities that wait for a row although no fetch is pending.
@@ -251,9 +251,13 @@ impl Queue {
     }
 
     /// Queues work behind the waiters of an entity. Returns the work as the error if the entity is not blocked.
-    pub(super) fn wait_behind(&mut self, address: &Address, work: Work) -> Result<(), Work> {
+    pub(super) fn wait_behind(
+        &mut self,
+        address: &Address,
+        work: WorkItem,
+    ) -> Result<(), WorkItem> {
         let Some(blocked) = self.blocked.get_mut(address) else { return Err(work) };
-        if matches!(work, Work::Link(_)) {
+        if matches!(work, WorkItem::Link(_)) {
             blocked.links.push_back(work);
         } else {
             blocked.waiters.push(work.flow(), work);
@@ -263,16 +267,16 @@ impl Queue {
     }
 
     /// Adds work directly to the queue of its entity.
-    pub(super) fn push_to(&mut self, address: &Address, work: Work, committed: u64) {
+    pub(super) fn push_to(&mut self, address: &Address, work: WorkItem, committed: u64) {
         if let Err(work) = self.wait_behind(address, work) {
-            self.block(address, Turn { work, fetched: BTreeMap::new() }, committed);
+            self.block(address, WorkTurn { work, fetched: BTreeMap::new() }, committed);
             self.resumable.push_back(address.clone());
         }
     }
 
     /// Blocks an entity until what `turn` needs has been fetched; `turn` comes first then.
-    pub(super) fn block(&mut self, address: &Address, turn: Turn, committed: u64) {
-        let new = || Blocked { since: committed, ..Blocked::default() };
+    pub(super) fn block(&mut self, address: &Address, turn: WorkTurn, committed: u64) {
+        let new = || BlockedEntity { since: committed, ..BlockedEntity::default() };
         let blocked = self.blocked.entry(address.clone()).or_insert_with(new);
         blocked.first = Some(turn.work);
         blocked.fetched = turn.fetched;
@@ -280,7 +284,7 @@ impl Queue {
     }
 
     /// Notes that the rows for a blocked entity are being fetched under `ticket`.
-    pub(super) fn fetching(&mut self, ticket: u64, address: &Address, want: Want) {
+    pub(super) fn fetching(&mut self, ticket: u64, address: &Address, want: RowRequest) {
         self.fetches.insert(ticket, (address.clone(), want));
     }
 
@@ -297,7 +301,7 @@ impl Queue {
     }
 
     /// Gives fetched rows to the waiter that needs them.
-    pub(super) fn fetched(&mut self, ticket: u64, rows: Fetched) {
+    pub(super) fn fetched(&mut self, ticket: u64, rows: FetchResult) {
         let Some((address, want)) = self.fetches.remove(&ticket) else { return };
         let blocked = self.blocked.get_mut(&address).expect("blocked until its fetch ends");
         blocked.fetched.insert(want, rows);
@@ -325,7 +329,7 @@ impl Queue {
     }
 
     /// Removes and returns all work.
-    pub(super) fn drain(&mut self) -> Vec<Work> {
+    pub(super) fn drain(&mut self) -> Vec<WorkItem> {
         let blocked = std::mem::take(&mut self.blocked);
         let waiters = blocked.into_values().flat_map(|mut it| std::iter::from_fn(move || it.pop()));
         let postponed = std::mem::take(&mut self.postponed);

@@ -4,8 +4,8 @@ use std::cell::Cell;
 
 use bytes::Bytes;
 use entity::limits::{ANSWER_BYTES_MAX, BODY_BYTES_MAX, ENTITY_KEY_BYTES_MAX};
-use entity::registry::{Outcome, Ran, Registry};
-use entity::transaction::{Range, Read, Scope, State};
+use entity::registry::{HandlerResult, Outcome, Registry};
+use entity::transaction::{Range, Read, RowSource, TransactionScope};
 use entity::{Data, Durability, Key, Release, Time};
 
 use super::monitor::{HandlerRun, Monitor};
@@ -17,10 +17,10 @@ use crate::slots::{Directory, ShardId, Slot};
 use crate::storage;
 
 /// A snapshot of a replica's rows, on which queries can run.
-pub struct Replica<'a> {
+pub struct ReplicaSnapshot<'a> {
     pub shard: ShardId,
     /// Its rows, by the keys of [`storage`].
-    pub rows: &'a dyn State,
+    pub rows: &'a dyn RowSource,
     /// The directory of the meta group.
     pub directory: &'a Directory,
     /// The registered kinds.
@@ -39,9 +39,9 @@ pub struct Replica<'a> {
 }
 
 /// A row source that records whether the query reads the time.
-struct Timed<'a>(DurableRows<'a>, Cell<bool>, &'a dyn Fn() -> bool);
+struct TimeTrackingRows<'a>(DurableRows<'a>, Cell<bool>, &'a dyn Fn() -> bool);
 
-impl State for Timed<'_> {
+impl RowSource for TimeTrackingRows<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         self.0.get(key)
     }
@@ -59,7 +59,7 @@ impl State for Timed<'_> {
     }
 }
 
-impl Replica<'_> {
+impl ReplicaSnapshot<'_> {
     /// Answers a query. None if it needs the leader: the entity is ephemeral or quarantined, has a journal or belongs
     /// to another shard, or the query fails, is slow or has a long answer.
     pub fn ask(&self, request: &Request) -> Option<Outcome> {
@@ -89,14 +89,26 @@ impl Replica<'_> {
         let (key, shard, state) = (
             &to.key,
             shard.0,
-            &Timed(DurableRows { rows, entity: to }, Cell::default(), self.is_late),
+            &TimeTrackingRows(DurableRows { rows, entity: to }, Cell::default(), self.is_late),
         );
         let at = |now| {
-            let scope =
-                Scope { key, durability, caller, now, shard, release, settings, events, state };
+            let scope = TransactionScope {
+                key,
+                durability,
+                caller,
+                now,
+                shard,
+                release,
+                settings,
+                events,
+                state,
+            };
             match run.watch_handler(monitor, &scope, |scope| entity.ask(scope, *tag, body)).0 {
-                Ran::Done { outcome, .. } => Some(outcome),
-                Ran::Miss(_) | Ran::Limit(_) | Ran::Panicked(_) | Ran::Malformed => None,
+                HandlerResult::Done { outcome, .. } => Some(outcome),
+                HandlerResult::Miss(_)
+                | HandlerResult::Limit(_)
+                | HandlerResult::Panicked(_)
+                | HandlerResult::Malformed => None,
             }
         };
         let outcome = at(now).filter(|it| it.bytes().len() <= ANSWER_BYTES_MAX)?;

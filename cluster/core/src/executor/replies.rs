@@ -14,13 +14,13 @@ use entity::{Key, Time};
 
 use crate::limits::{COMMAND_AGE_MAX, INSIDE_KEPT, SENDER_WINDOW, SKEW_MAX};
 use crate::record::Write;
-use crate::reply::Reply;
+use crate::reply::InternalReply;
 use crate::storage;
 
 /// Replies by sender and number.
 #[derive(Debug, Default)]
-pub(super) struct Replies {
-    senders: BTreeMap<u64, Sender>,
+pub(super) struct ReplyCache {
+    senders: BTreeMap<u64, SenderReplies>,
     /// When each reply was made, oldest first.
     by_age: VecDeque<(Time, u64, u64)>,
     /// The number of replies in each row that may still be requested.
@@ -32,23 +32,23 @@ pub(super) struct Replies {
 }
 
 #[derive(Debug, Default)]
-struct Sender {
+struct SenderReplies {
     acknowledged: u64,
     /// Time of its last command, by the clock of the shard.
     heard: Time,
     /// Replies from number `acknowledged + 1` on.
-    replies: VecDeque<Option<Kept>>,
+    replies: VecDeque<Option<CachedReply>>,
 }
 
 #[derive(Clone, Debug)]
-struct Kept {
+struct CachedReply {
     outcome: Outcome,
-    storage: Storage,
+    storage: ReplyLocation,
 }
 
 /// Where a reply is kept.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Storage {
+pub(super) enum ReplyLocation {
     /// In the row whose key is this time.
     Row(Time),
     Memory,
@@ -58,7 +58,7 @@ pub(super) enum Storage {
 
 /// Result of checking a command for a repeat.
 #[derive(Debug, Eq, PartialEq)]
-pub(super) enum Known {
+pub(super) enum ReplyLookup {
     /// The command is new: execute it.
     New,
     /// It was handled, with this outcome.
@@ -69,34 +69,34 @@ pub(super) enum Known {
     TooMany,
 }
 
-impl Replies {
+impl ReplyCache {
     /// Looks a command up.
-    pub(super) fn look_up(&self, sender: u64, number: u64, birth: Time, now: Time) -> Known {
+    pub(super) fn look_up(&self, sender: u64, number: u64, birth: Time, now: Time) -> ReplyLookup {
         let acknowledged = self.senders.get(&sender).map_or(0, |sender| sender.acknowledged);
         if number <= acknowledged {
             probe::sometimes!(TwinTooLate);
-            return Known::Forgotten;
+            return ReplyLookup::Forgotten;
         }
         if let Some(Some(kept)) = self.find(sender, number) {
             probe::sometimes!(TwinAnswered);
-            return Known::Handled(kept.outcome.clone());
+            return ReplyLookup::Handled(kept.outcome.clone());
         }
         if probe::mutant!(HighestCounts)
             && let Some(outcome) = self.highest(sender, number)
         {
-            return Known::Handled(outcome);
+            return ReplyLookup::Handled(outcome);
         }
         if now > birth + COMMAND_AGE_MAX || birth > now + SKEW_MAX {
-            return Known::Forgotten;
+            return ReplyLookup::Forgotten;
         }
         if number - acknowledged > probe::knob!(SenderWindow, SENDER_WINDOW) {
-            Known::TooMany
+            ReplyLookup::TooMany
         } else {
-            Known::New
+            ReplyLookup::New
         }
     }
 
-    fn find(&self, sender: u64, number: u64) -> Option<&Option<Kept>> {
+    fn find(&self, sender: u64, number: u64) -> Option<&Option<CachedReply>> {
         let sender = self.senders.get(&sender)?;
         let index = number.checked_sub(sender.acknowledged + 1)?;
         sender.replies.get(usize::try_from(index).ok()?)
@@ -110,29 +110,34 @@ impl Replies {
     }
 
     /// Caches a reply, and remembers where it is stored.
-    pub(super) fn keep(&mut self, reply: Reply, storage: Storage) {
-        let Reply { sender, number, at, outcome } = reply;
+    pub(super) fn keep(&mut self, reply: InternalReply, storage: ReplyLocation) {
+        let InternalReply { sender, number, at, outcome } = reply;
         let kept = self.senders.entry(sender).or_default();
         let index = number - kept.acknowledged - 1;
         let index = usize::try_from(index).expect("within the window");
         if kept.replies.len() <= index {
             kept.replies.resize(index + 1, None);
         }
-        kept.replies[index] = Some(Kept { outcome, storage });
+        kept.replies[index] = Some(CachedReply { outcome, storage });
         kept.heard = at;
         self.by_age.push_back((at, sender, number));
-        if let Storage::Row(row) = storage {
+        if let ReplyLocation::Row(row) = storage {
             *self.rows.entry(row).or_default() += 1;
         }
     }
 
     /// The replies of volatile entities that are in memory only.
-    pub(super) fn unsaved(&self) -> Vec<Reply> {
+    pub(super) fn unsaved(&self) -> Vec<InternalReply> {
         let mut replies = Vec::new();
         for (&sender, of) in &self.senders {
             for (number, kept) in (of.acknowledged + 1..).zip(&of.replies) {
-                if let Some(Kept { outcome, storage: Storage::Volatile }) = kept {
-                    replies.push(Reply { sender, number, at: of.heard, outcome: outcome.clone() });
+                if let Some(CachedReply { outcome, storage: ReplyLocation::Volatile }) = kept {
+                    replies.push(InternalReply {
+                        sender,
+                        number,
+                        at: of.heard,
+                        outcome: outcome.clone(),
+                    });
                 }
             }
         }
@@ -159,8 +164,8 @@ impl Replies {
     }
 
     /// Drops a reply. Its row is removed with the last reply in it.
-    fn release(&mut self, kept: &Kept) {
-        let Storage::Row(row) = kept.storage else { return };
+    fn release(&mut self, kept: &CachedReply) {
+        let ReplyLocation::Row(row) = kept.storage else { return };
         let Entry::Occupied(mut needed) = self.rows.entry(row) else { return };
         *needed.get_mut() -= 1;
         if *needed.get() == 0 {
@@ -232,8 +237,8 @@ impl Replies {
 
     /// Loads a row of replies at takeover.
     pub(super) fn load(&mut self, row: Time, replies: &Bytes) {
-        let replies = Reply::all_of(replies).expect("written by the executor");
-        let is_needed = |it: &Reply| {
+        let replies = InternalReply::all_of(replies).expect("written by the executor");
+        let is_needed = |it: &InternalReply| {
             it.number > self.senders.get(&it.sender).map_or(0, |kept| kept.acknowledged)
         };
         let needed: Vec<_> = replies.into_iter().filter(is_needed).collect();
@@ -241,7 +246,7 @@ impl Replies {
             self.removals.push(storage::replies_inside(row));
         }
         for reply in needed {
-            self.keep(reply, Storage::Row(row));
+            self.keep(reply, ReplyLocation::Row(row));
         }
     }
 

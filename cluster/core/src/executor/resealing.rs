@@ -6,15 +6,15 @@
 use bytes::Bytes;
 use entity::Key;
 use entity::sealing::{Resealed, Sealer, purpose_of};
-use entity::transaction::{Order, Part, Range, Read, Want};
+use entity::transaction::{Order, Part, Range, Read, RowRequest};
 
-use super::operate::Missing;
-use super::overlay::Newest;
+use super::operate::ShardRequestError;
+use super::overlay::UncommittedValue;
 use super::shard::Executor;
-use super::stored::Reply;
+use super::stored::KeyedReply;
 use super::view::FetchedRows;
 use crate::credentials::{LockedCredential, LockedCredentials, cursor};
-use crate::ledger::{Fetched, Ledger};
+use crate::ledger::{FetchResult, Ledger};
 use crate::limits::BATCH_BYTES;
 use crate::request::Failure;
 use crate::slots::META;
@@ -42,7 +42,7 @@ pub(super) struct Resealing {
 }
 
 /// Rows that may hold credentials.
-struct Page {
+struct CredentialRowPage {
     rows: Vec<(Bytes, Bytes)>,
     /// The key at which to resume; none at the end of the shard.
     next: Option<Vec<u8>>,
@@ -80,9 +80,9 @@ impl Executor {
         &mut self,
         ledger: &dyn Ledger,
         fetched: &FetchedRows,
-    ) -> Result<bool, Missing> {
+    ) -> Result<bool, ShardRequestError> {
         let mark = self.own_mark().filter(|_| !self.is_being_filled());
-        let mark = mark.ok_or(Missing::Failure(Failure::Malformed))?;
+        let mark = mark.ok_or(ShardRequestError::Failure(Failure::Malformed))?;
         if self.resealing.is_done {
             return Ok(false);
         }
@@ -91,8 +91,8 @@ impl Executor {
         let mut writes = Vec::new();
         for (key, row) in page.rows {
             let (new_key, new_row) = if storage::class_of(&key).is_some() {
-                let Ok(open) = Reply::open(self.sealer(), &key, &row) else { continue };
-                (key.clone(), Reply::seal(self.sealer(), &key, open))
+                let Ok(open) = KeyedReply::open(self.sealer(), &key, &row) else { continue };
+                (key.clone(), KeyedReply::seal(self.sealer(), &key, open))
             } else {
                 let (prefix, resealed) = self.resealed(&key, &row);
                 if !resealed.locked.is_empty() {
@@ -125,7 +125,7 @@ impl Executor {
         ledger: &dyn Ledger,
         fetched: &FetchedRows,
         from: &[u8],
-    ) -> Result<LockedCredentials, Missing> {
+    ) -> Result<LockedCredentials, ShardRequestError> {
         let (shard, mut found) = (self.setup.shard, LockedCredentials::default());
         if !self.resealing.is_done {
             found.pending_shards.push(shard.0);
@@ -174,22 +174,24 @@ impl Executor {
         fetched: &FetchedRows,
         from: &[u8],
         class: Option<Class>,
-    ) -> Result<Page, Missing> {
+    ) -> Result<CredentialRowPage, ShardRequestError> {
         let slots = self.setup.directory.range(self.setup.shard);
         let (mut from, to) = (from.to_vec().max(slots.start.to_bytes()), slots.end.to_bytes());
         let (mut rows, mut bytes) = (Vec::new(), 0);
         for read in 0..STEP_READS_MAX {
             if from >= to {
-                return Ok(Page { rows, next: None });
+                return Ok(CredentialRowPage { rows, next: None });
             }
             // Only committed rows determine where to resume: an uncommitted one may come after rows that were not read.
             let (order, limit) = (Order::Up, READ_ROWS);
             let range = Range { from: from.clone(), to: to.clone(), order, limit };
-            let committed = match fetched.get(&Want::Rows(range.clone())) {
-                Some(Fetched::Rows(rows)) => rows.clone(),
-                Some(Fetched::Row(_)) | None => match ledger.scan(&range) {
+            let committed = match fetched.get(&RowRequest::Rows(range.clone())) {
+                Some(FetchResult::Rows(rows)) => rows.clone(),
+                Some(FetchResult::Row(_)) | None => match ledger.scan(&range) {
                     Read::Ready(rows) => rows,
-                    Read::Miss if read == 0 => return Err(Missing::Row(Want::Rows(range))),
+                    Read::Miss if read == 0 => {
+                        return Err(ShardRequestError::Row(RowRequest::Rows(range)));
+                    }
                     Read::Miss => break,
                 },
             };
@@ -201,21 +203,21 @@ impl Executor {
                 }
                 from = storage::join(&key, &[0]).to_vec();
                 let row = match self.overlay.get(&key) {
-                    Some(Newest::Written(row)) => row.clone(),
-                    Some(Newest::Removed) => continue,
+                    Some(UncommittedValue::Written(row)) => row.clone(),
+                    Some(UncommittedValue::Removed) => continue,
                     None => row,
                 };
                 bytes += row.len();
                 rows.push((key, row));
                 if rows.len() == STEP_ROWS_MAX || bytes >= BATCH_BYTES / 2 {
-                    return Ok(Page { rows, next: Some(from) });
+                    return Ok(CredentialRowPage { rows, next: Some(from) });
                 }
             }
             if is_last {
-                return Ok(Page { rows, next: None });
+                return Ok(CredentialRowPage { rows, next: None });
             }
         }
-        Ok(Page { rows, next: Some(from) })
+        Ok(CredentialRowPage { rows, next: Some(from) })
     }
 
     /// None if the row of a key is wanted; otherwise the next key whose row may be.

@@ -1,23 +1,23 @@
 //! One run of a handler, from a command to its result.
 
 use bytes::Bytes;
-use entity::registry::{Changed, Live, Outcome, Ran};
-use entity::transaction::{Effects, Read, Scope, State, Want};
+use entity::registry::{ChangedState, EntityActivation, HandlerResult, Outcome};
+use entity::transaction::{Effects, Read, RowRequest, RowSource, TransactionScope};
 use entity::{Address, Caller, Durability, Time};
 
-use super::entities::Place;
+use super::entities::EntityHash;
 use super::monitor::HandlerRun;
-use super::operate::Missing;
+use super::operate::ShardRequestError;
 use super::shard::Executor;
-use super::view::{Committed, DurableRows, FetchedRows, Reader};
+use super::view::{CommittedSource, DurableRows, FetchedRows, ShardReader};
 use crate::ledger::Ledger;
 use crate::request::Failure;
 use crate::storage;
 
 /// A command to run, whether it came from a request, a message or a timer.
-pub(super) struct Run<'a> {
+pub(super) struct CommandRun<'a> {
     pub(super) to: &'a Address,
-    pub(super) place: Place,
+    pub(super) place: EntityHash,
     pub(super) caller: &'a Caller,
     pub(super) command: u16,
     pub(super) body: &'a [u8],
@@ -27,9 +27,9 @@ pub(super) struct Run<'a> {
 
 /// The result of executing a command.
 #[expect(clippy::large_enum_variant, reason = "nearly every command replies")]
-pub(super) enum Executed {
+pub(super) enum CommandResult {
     /// The handler replied. The caller either accepts all of its effects or drops them all.
-    Replied { reply: Bytes, time: Time, effects: Effects, changed: Option<Changed> },
+    Replied { reply: Bytes, time: Time, effects: Effects, changed: Option<ChangedState> },
     /// Its handler refused.
     Refused { refusal: Bytes, time: Time },
     /// Its handler panicked with this text.
@@ -37,7 +37,7 @@ pub(super) enum Executed {
     /// It failed without a reply or refusal from the handler.
     Failed(Failure),
     /// It needs rows that are not in memory.
-    Miss(Want),
+    Miss(RowRequest),
     /// It runs detached, or waits for a journal.
     Detached,
 }
@@ -47,11 +47,11 @@ impl Executor {
     pub(super) fn execute(
         &mut self,
         ledger: &dyn Ledger,
-        command: &Run<'_>,
+        command: &CommandRun<'_>,
         fetched: &FetchedRows,
-    ) -> Executed {
+    ) -> CommandResult {
         if self.quarantines.entities.contains_key(command.to) {
-            return Executed::Failed(Failure::Quarantined);
+            return CommandResult::Failed(Failure::Quarantined);
         }
         // Its caller knows that the cluster is finalized. Later commands must not drop what it stores in a new layout.
         let release = self.setup.release;
@@ -60,17 +60,17 @@ impl Executor {
         }
         match self.bring_in(ledger, command, fetched, false) {
             Ok(()) => {}
-            Err(Missing::Row(want)) => return Executed::Miss(want),
-            Err(Missing::Detached) => return Executed::Detached,
-            Err(Missing::Failure(failure)) => return Executed::Failed(failure),
+            Err(ShardRequestError::Row(want)) => return CommandResult::Miss(want),
+            Err(ShardRequestError::Detached) => return CommandResult::Detached,
+            Err(ShardRequestError::Failure(failure)) => return CommandResult::Failed(failure),
         }
         let time = self.next_time(command.after);
         let result = self.run_handler(ledger, command, fetched, time, false);
         let Some((handled, effects)) = result.and_then(|it| self.stage(command.to, it)) else {
-            return Executed::Detached;
+            return CommandResult::Detached;
         };
         match handled {
-            Ran::Done { outcome: Outcome::Reply(reply), changed } => {
+            HandlerResult::Done { outcome: Outcome::Reply(reply), changed } => {
                 self.quarantines.panics.remove(command.to);
                 // A wake-up that sets one successor does not raise the count.
                 let own = usize::from(matches!(command.caller, Caller::Itself));
@@ -78,21 +78,21 @@ impl Executor {
                 let due = self.due.len() - self.mailboxes.count() + self.quarantines.parked_timers;
                 let wake_ups = self.wake_ups.len() + due + added;
                 if wake_ups > self.wake_ups_max(command.caller) && added > 0 {
-                    return Executed::Failed(Failure::Overloaded);
+                    return CommandResult::Failed(Failure::Overloaded);
                 }
-                Executed::Replied { reply, time, effects, changed }
+                CommandResult::Replied { reply, time, effects, changed }
             }
-            Ran::Done { outcome: Outcome::Refusal(refusal), .. } => {
+            HandlerResult::Done { outcome: Outcome::Refusal(refusal), .. } => {
                 self.quarantines.panics.remove(command.to);
                 if probe::mutant!(RefusalKept) {
                     self.accept(command, effects, None, time);
                 }
-                Executed::Refused { refusal, time }
+                CommandResult::Refused { refusal, time }
             }
-            Ran::Miss(want) => Executed::Miss(absolute(command.to, want)),
-            Ran::Limit(limit) => Executed::Failed(Failure::Limit(limit)),
-            Ran::Malformed => Executed::Failed(Failure::Malformed),
-            Ran::Panicked(text) => Executed::Panicked(text),
+            HandlerResult::Miss(want) => CommandResult::Miss(absolute(command.to, want)),
+            HandlerResult::Limit(limit) => CommandResult::Failed(Failure::Limit(limit)),
+            HandlerResult::Malformed => CommandResult::Failed(Failure::Malformed),
+            HandlerResult::Panicked(text) => CommandResult::Panicked(text),
         }
     }
 
@@ -110,21 +110,21 @@ impl Executor {
     pub(super) fn with_entity<T>(
         &mut self,
         ledger: &dyn Ledger,
-        run: &Run<'_>,
+        run: &CommandRun<'_>,
         fetched: &FetchedRows,
         now: Time,
-        work: impl FnOnce(&dyn Live, &Scope<'_>) -> T,
+        work: impl FnOnce(&dyn EntityActivation, &TransactionScope<'_>) -> T,
     ) -> T {
         let durability = self.durability(run.to);
         let Self { entities, overlay, setup, .. } = self;
-        let rows = &Reader { overlay, fetched, committed: Committed::Ledger(ledger) };
+        let rows = &ShardReader { overlay, fetched, committed: CommittedSource::Ledger(ledger) };
         let durable = DurableRows { rows, entity: run.to };
         let resident = entities.get(run.place, run.to).expect("it was brought in");
-        let state: &dyn State = match durability {
+        let state: &dyn RowSource = match durability {
             Durability::Durable => &durable,
             Durability::Ephemeral => &resident.rows,
         };
-        let scope = Scope {
+        let scope = TransactionScope {
             key: &run.to.key,
             durability,
             caller: run.caller,
@@ -142,18 +142,18 @@ impl Executor {
     pub(super) fn bring_in(
         &mut self,
         ledger: &dyn Ledger,
-        run: &Run<'_>,
+        run: &CommandRun<'_>,
         fetched: &FetchedRows,
         is_query: bool,
-    ) -> Result<(), Missing> {
+    ) -> Result<(), ShardRequestError> {
         let address = run.to;
         if self.holds_back(address) {
-            return Err(Missing::Detached);
+            return Err(ShardRequestError::Detached);
         }
         let (tag, at) = (run.command, self.time());
         let watched = HandlerRun { entity: address, tag, is_query, at, is_detached: false };
         if self.monitor.as_ref().is_some_and(|it| it.is_disabled(&watched)) {
-            return Err(Missing::Failure(Failure::Quarantined));
+            return Err(ShardRequestError::Failure(Failure::Quarantined));
         }
         if self.entities.contains(run.place, address) {
             return Ok(());
@@ -163,7 +163,7 @@ impl Executor {
             let key = storage::head(address);
             match self.reader(ledger, fetched).get(&key) {
                 Read::Ready(bytes) => head = bytes,
-                Read::Miss => return Err(Missing::Row(Want::Row(key.to_vec()))),
+                Read::Miss => return Err(ShardRequestError::Row(RowRequest::Row(key.to_vec()))),
             }
         }
         // The entity's `Default` or an upgrade may run.
@@ -171,13 +171,13 @@ impl Executor {
         let activated = watched
             .watch(monitor.as_deref(), || self.activate(run.place, address, head.as_deref()));
         self.monitor = monitor;
-        activated.map_err(Missing::Failure)
+        activated.map_err(ShardRequestError::Failure)
     }
 
     /// Decodes a head, and adds the entity to the cache.
     pub(super) fn activate(
         &mut self,
-        place: Place,
+        place: EntityHash,
         address: &Address,
         head: Option<&[u8]>,
     ) -> Result<(), Failure> {
@@ -194,10 +194,10 @@ impl Executor {
 }
 
 /// Converts a request for rows from the entity's keys to the shard's.
-pub(super) fn absolute(address: &Address, want: Want) -> Want {
+pub(super) fn absolute(address: &Address, want: RowRequest) -> RowRequest {
     let prefix = storage::entity_prefix(address);
     match want {
-        Want::Row(key) => Want::Row(storage::join(&prefix, &key).to_vec()),
-        Want::Rows(range) => Want::Rows(storage::join_range(&prefix, &range)),
+        RowRequest::Row(key) => RowRequest::Row(storage::join(&prefix, &key).to_vec()),
+        RowRequest::Rows(range) => RowRequest::Rows(storage::join_range(&prefix, &range)),
     }
 }

@@ -7,28 +7,28 @@ use std::time::Duration;
 use bytes::Bytes;
 use entity::{Address, Time};
 
-use super::batch::{Batch, Flight};
-use super::entities::Entities;
+use super::batch::{CommitPipeline, OpenRecord};
+use super::entities::EntityCache;
 use super::events::EventLog;
-use super::inbox::{Arrival, Inbox};
-use super::interface::{Admission, Input, Output, Setup, Status};
+use super::inbox::{EnvelopeArrival, LinkInbox};
+use super::interface::{Admission, ExecutorInput, ExecutorOutput, ExecutorSetup, ExecutorStatus};
 use super::journals::Journals;
 use super::keys::KeyExpiryCache;
 use super::load::LoadMeter;
 use super::mailboxes::Mailboxes;
 use super::monitor::Monitor;
-use super::outbox::Outbox;
+use super::outbox::LinkOutbox;
 use super::overlay::Overlay;
 use super::quarantine::Quarantines;
-use super::queue::{Queue, Work};
-use super::replies::Replies;
+use super::queue::{WorkItem, WorkQueue};
+use super::replies::ReplyCache;
 use super::resealing::Resealing;
-use super::spans::Spans;
-use super::split::Splits;
+use super::spans::ShardSpans;
+use super::split::SplitState;
 use super::stored::{Counters, WakeUp};
-use super::volatile::Volatile;
-use super::waiting::Answers;
-use super::workers::Detaching;
+use super::volatile::VolatileEntities;
+use super::waiting::PendingAnswers;
+use super::workers::DetachedRuns;
 use crate::envelope::Envelope;
 use crate::ledger::{Completion, Ledger};
 use crate::request::{Answer, Request};
@@ -40,8 +40,8 @@ const TICKET_BITS: u32 = 32;
 
 /// Runs one shard.
 pub struct Executor {
-    pub(super) setup: Setup,
-    pub(super) phase: Phase,
+    pub(super) setup: ExecutorSetup,
+    pub(super) phase: ExecutorPhase,
     /// The time of the current step, by the node's clock.
     pub(super) now: Time,
     /// Hybrid logical time of the last command.
@@ -49,21 +49,21 @@ pub struct Executor {
     /// Time of the last record.
     pub(super) sealed: Time,
     pub(super) activation: u64,
-    pub(super) queue: Queue,
-    pub(super) entities: Entities,
-    pub(super) detaching: Detaching,
+    pub(super) queue: WorkQueue,
+    pub(super) entities: EntityCache,
+    pub(super) detaching: DetachedRuns,
     pub(super) monitor: Option<Arc<dyn Monitor>>,
     pub(super) journals: Journals,
-    pub(super) volatile: Volatile,
+    pub(super) volatile: VolatileEntities,
     pub(super) overlay: Overlay,
-    pub(super) batch: Batch,
-    pub(super) flight: Flight,
-    pub(super) answers: Answers,
+    pub(super) batch: OpenRecord,
+    pub(super) flight: CommitPipeline,
+    pub(super) answers: PendingAnswers,
     pub(super) events: EventLog,
-    pub(super) replies: Replies,
+    pub(super) replies: ReplyCache,
     pub(super) key_expiry: KeyExpiryCache,
-    pub(super) outbox: Outbox,
-    pub(super) inbox: Inbox,
+    pub(super) outbox: LinkOutbox,
+    pub(super) inbox: LinkInbox,
     pub(super) mailboxes: Mailboxes,
     /// How many more messages may send messages of their own although the outbox is full.
     pub(super) let_through: usize,
@@ -81,21 +81,21 @@ pub struct Executor {
     pub(super) discarded: BTreeSet<Bytes>,
     pub(super) quarantines: Quarantines,
     pub(super) counters: Counters,
-    pub(super) splits: Splits,
+    pub(super) splits: SplitState,
     pub(super) resealing: Resealing,
     pub(super) load: LoadMeter,
-    pub(super) spans: Spans,
+    pub(super) spans: ShardSpans,
     /// Bounded by the node's subscriptions.
     pub(super) followed: BTreeSet<StreamId>,
     pub(super) reports_changes: bool,
     pub(super) admission: Admission,
-    pub(super) outputs: VecDeque<Output>,
+    pub(super) outputs: VecDeque<ExecutorOutput>,
     last_ticket: u64,
 }
 
 /// Phase of an activation.
 #[derive(Debug)]
-pub(super) enum Phase {
+pub(super) enum ExecutorPhase {
     /// No step has run yet.
     New,
     /// It has asked to take the shard over.
@@ -115,28 +115,28 @@ pub(super) enum Phase {
 
 impl Executor {
     /// A new activation. It claims the shard in its first step.
-    pub fn new(setup: Setup) -> Self {
+    pub fn new(setup: ExecutorSetup) -> Self {
         Self {
-            phase: Phase::New,
+            phase: ExecutorPhase::New,
             now: Time::default(),
             time: Time::default(),
             sealed: Time::default(),
             activation: 0,
-            queue: Queue::default(),
-            entities: Entities::new(setup.chance),
-            detaching: Detaching::default(),
+            queue: WorkQueue::default(),
+            entities: EntityCache::new(setup.chance),
+            detaching: DetachedRuns::default(),
             monitor: None,
             journals: Journals::default(),
-            volatile: Volatile::default(),
+            volatile: VolatileEntities::default(),
             overlay: Overlay::default(),
-            batch: Batch::default(),
-            flight: Flight::default(),
-            answers: Answers::default(),
+            batch: OpenRecord::default(),
+            flight: CommitPipeline::default(),
+            answers: PendingAnswers::default(),
             events: EventLog::default(),
-            replies: Replies::default(),
+            replies: ReplyCache::default(),
             key_expiry: KeyExpiryCache::default(),
-            outbox: Outbox::default(),
-            inbox: Inbox::default(),
+            outbox: LinkOutbox::default(),
+            inbox: LinkInbox::default(),
             let_through: 0,
             is_backing_off: false,
             release_missed_at: None,
@@ -147,10 +147,10 @@ impl Executor {
             discarded: BTreeSet::new(),
             quarantines: Quarantines::default(),
             counters: Counters::default(),
-            splits: Splits::new(&setup),
+            splits: SplitState::new(&setup),
             resealing: Resealing::default(),
             load: LoadMeter::default(),
-            spans: Spans::default(),
+            spans: ShardSpans::default(),
             followed: BTreeSet::new(),
             reports_changes: false,
             admission: Admission::All,
@@ -166,29 +166,33 @@ impl Executor {
     }
 
     /// Takes an input. A request that cannot be handled is answered at once.
-    pub fn input(&mut self, input: Input) {
+    pub fn input(&mut self, input: ExecutorInput) {
         match input {
-            Input::Request { ticket, request } => self.request(ticket, request, Duration::MAX),
-            Input::Envelope(bytes) => self.arrive(&bytes),
-            Input::Acknowledged { incarnation, by, number } => {
+            ExecutorInput::Request { ticket, request } => {
+                self.request(ticket, request, Duration::MAX);
+            }
+            ExecutorInput::Envelope(bytes) => self.arrive(&bytes),
+            ExecutorInput::Acknowledged { incarnation, by, number } => {
                 if incarnation == self.setup.incarnation {
                     self.outbox.acknowledge(by, number, self.now);
                 }
             }
-            Input::Redirected(shard) => {
+            ExecutorInput::Redirected(shard) => {
                 self.outbox.redirected(shard);
                 if let Some(number) = self.inbox.redirected(shard) {
-                    self.outputs.push_back(Output::Acknowledge { to: shard, number });
+                    self.outputs.push_back(ExecutorOutput::Acknowledge { to: shard, number });
                 }
             }
-            Input::Follow(stream) => {
+            ExecutorInput::Follow(stream) => {
                 self.followed.insert(stream);
             }
-            Input::Unfollow(stream) => {
+            ExecutorInput::Unfollow(stream) => {
                 self.followed.remove(&stream);
             }
-            Input::ReportChanges(is_on) => self.reports_changes = is_on,
-            Input::Splits { directory, splitting } => self.splits.learn(directory, splitting),
+            ExecutorInput::ReportChanges(is_on) => self.reports_changes = is_on,
+            ExecutorInput::Splits { directory, splitting } => {
+                self.splits.learn(directory, splitting);
+            }
         }
     }
 
@@ -197,7 +201,7 @@ impl Executor {
         match self.admit(&request) {
             Ok(()) => {
                 let request = Box::new(request);
-                self.queue.push(Work::Request { ticket, request, at: self.now, begin_by });
+                self.queue.push(WorkItem::Request { ticket, request, at: self.now, begin_by });
             }
             Err(failure) => self.answer(ticket, Answer::Failure(failure)),
         }
@@ -225,15 +229,15 @@ impl Executor {
     }
 
     /// Takes the next output.
-    pub fn output(&mut self) -> Option<Output> {
+    pub fn output(&mut self) -> Option<ExecutorOutput> {
         self.outputs.pop_front()
     }
 
     /// Does the work that is possible at `now`. The clock may stall or jump back; the shard's own time still rises.
     pub fn step(&mut self, ledger: &mut dyn Ledger, now: Time) {
         self.now = now;
-        if let Phase::New = self.phase {
-            self.phase = Phase::Claiming;
+        if let ExecutorPhase::New = self.phase {
+            self.phase = ExecutorPhase::Claiming;
             ledger.claim();
         }
         self.listen(ledger);
@@ -289,9 +293,9 @@ impl Executor {
             if to != self.setup.shard {
                 if probe::buggify!(EnvelopeTwice) {
                     let envelope = envelope.clone();
-                    self.outputs.push_back(Output::Envelope { to, envelope });
+                    self.outputs.push_back(ExecutorOutput::Envelope { to, envelope });
                 }
-                self.outputs.push_back(Output::Envelope { to, envelope });
+                self.outputs.push_back(ExecutorOutput::Envelope { to, envelope });
             }
         }
     }
@@ -310,7 +314,7 @@ impl Executor {
 
     /// Whether a further step could do something at once.
     pub fn has_work(&self) -> bool {
-        let is_over = matches!(self.phase, Phase::Ended);
+        let is_over = matches!(self.phase, ExecutorPhase::Ended);
         let can_journal = self.due_journals().next().is_some() || self.next_to_save().is_some();
         let can_run = (self.queue.can_run() || can_journal) && self.has_room();
         let can_seal = !self.batch.is_empty() && !self.flight.is_gathering && self.may_leave();
@@ -319,7 +323,7 @@ impl Executor {
 
     /// Whether it handles commands.
     pub fn is_serving(&self) -> bool {
-        matches!(self.phase, Phase::Serving)
+        matches!(self.phase, ExecutorPhase::Serving)
     }
 
     /// The shard's time, against which the age of commands is checked. A sender whose clock is behind uses it as the
@@ -329,8 +333,8 @@ impl Executor {
     }
 
     /// The current status and counters.
-    pub fn status(&self) -> Status {
-        Status {
+    pub fn status(&self) -> ExecutorStatus {
+        ExecutorStatus {
             shard: self.setup.shard,
             serving: self.is_serving(),
             activation: self.activation,
@@ -353,16 +357,18 @@ impl Executor {
 
     pub(super) fn answer(&mut self, ticket: u64, answer: Answer) {
         self.end_request_span(ticket, &answer);
-        self.outputs.push_back(Output::Answer { ticket, answer });
+        self.outputs.push_back(ExecutorOutput::Answer { ticket, answer });
     }
 
     fn complete(&mut self, ledger: &mut dyn Ledger, completion: Completion) {
-        if let Phase::Ended = self.phase {
+        if let ExecutorPhase::Ended = self.phase {
             return;
         }
         match completion {
             // The completion of an older claim arrived first, and this activation was superseded.
-            Completion::Claimed { .. } if !matches!(self.phase, Phase::Claiming) => self.end(None),
+            Completion::Claimed { .. } if !matches!(self.phase, ExecutorPhase::Claiming) => {
+                self.end(None);
+            }
             Completion::Claimed { activation, time } => {
                 self.activation = activation;
                 self.last_ticket = activation << TICKET_BITS;
@@ -380,25 +386,27 @@ impl Executor {
             }
             Completion::Barrier { ticket, holds } => self.barrier_ended(ticket, holds),
             Completion::Fetched { ticket, rows } => match self.phase {
-                Phase::Loading if ticket == self.last_ticket => self.loaded(ledger, rows),
-                Phase::Serving if self.splits.awaits(ticket) => self.splits.fetched(rows, self.now),
-                Phase::Serving => {
+                ExecutorPhase::Loading if ticket == self.last_ticket => self.loaded(ledger, rows),
+                ExecutorPhase::Serving if self.splits.awaits(ticket) => {
+                    self.splits.fetched(rows, self.now);
+                }
+                ExecutorPhase::Serving => {
                     if let Some(rows) = self.journals.fetched(ticket, rows) {
                         self.queue.fetched(ticket, rows);
                     }
                 }
-                Phase::New
-                | Phase::Claiming
-                | Phase::Loading
-                | Phase::Confirming { .. }
-                | Phase::Ended => {}
+                ExecutorPhase::New
+                | ExecutorPhase::Claiming
+                | ExecutorPhase::Loading
+                | ExecutorPhase::Confirming { .. }
+                | ExecutorPhase::Ended => {}
             },
         }
     }
 
     fn barrier_ended(&mut self, ticket: u64, holds: bool) {
         let is_confirmation =
-            matches!(self.phase, Phase::Confirming { ticket: it } if it == ticket);
+            matches!(self.phase, ExecutorPhase::Confirming { ticket: it } if it == ticket);
         if !is_confirmation && !self.answers.awaits(ticket) {
             return;
         }
@@ -428,13 +436,13 @@ impl Executor {
         }
         let from = ShardId(envelope.from);
         match self.inbox.arrive(from, envelope, self.setup.knobs.link_window) {
-            Arrival::Queue => self.queue.push(Work::Link(from)),
-            Arrival::Kept => {}
-            Arrival::Early => probe::sometimes!(EnvelopeEarly),
-            Arrival::Repeated => {
+            EnvelopeArrival::Queue => self.queue.push(WorkItem::Link(from)),
+            EnvelopeArrival::Kept => {}
+            EnvelopeArrival::Early => probe::sometimes!(EnvelopeEarly),
+            EnvelopeArrival::Repeated => {
                 probe::sometimes!(EnvelopeRepeated);
                 let number = self.inbox.committed(from);
-                self.outputs.push_back(Output::Acknowledge { to: from, number });
+                self.outputs.push_back(ExecutorOutput::Acknowledge { to: from, number });
             }
         }
     }
@@ -447,7 +455,7 @@ impl Executor {
             }
             let ((_, key), wake_up) = first.remove_entry();
             self.due.insert(key.clone(), wake_up);
-            self.queue.push(Work::WakeUp(key));
+            self.queue.push(WorkItem::WakeUp(key));
         }
     }
 

@@ -8,7 +8,7 @@ use entity::registry::Outcome;
 use entity::transaction::Effects;
 use entity::{Address, Data, Offset, Release, Time};
 
-use super::queue::Work;
+use super::queue::WorkItem;
 use super::shard::Executor;
 use crate::request::{Answer, Failure, Verb};
 use crate::stream::{Publication, StreamId};
@@ -22,26 +22,26 @@ const WAKE_UP_DELAY_MAX: Duration = Duration::from_mins(1);
 
 /// The spans of a shard. In memory only: a new leader continues just the traces in envelopes.
 #[derive(Debug, Default)]
-pub(super) struct Spans {
+pub(super) struct ShardSpans {
     count: u64,
     /// The span of the running handler.
     current: Option<Span>,
     /// The spans of handled work, with the time of its handling unless it is a query.
-    open: BTreeMap<(Awaited, u64), (Span, Option<Time>)>,
+    open: BTreeMap<(SpanEndTrigger, u64), (Span, Option<Time>)>,
     ended: Vec<Span>,
     wake_ups: BTreeMap<Bytes, Trace>,
 }
 
 /// The event that ends a span.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum Awaited {
+enum SpanEndTrigger {
     /// The commit of the record with this sequence number.
     Record(u64),
     /// The answer with this ticket.
     Answer(u64),
 }
 
-impl Spans {
+impl ShardSpans {
     /// The context for what the running handler causes, if that is sampled.
     pub(super) fn context(&self) -> Option<Trace> {
         self.current.as_ref().map(|it| it.context).filter(|it| it.is_sampled())
@@ -79,24 +79,24 @@ impl Executor {
     }
 
     /// Begins a span for an attempt at some work, if that is sampled.
-    pub(super) fn begin_span(&mut self, work: &Work) {
+    pub(super) fn begin_span(&mut self, work: &WorkItem) {
         let Some((trace, start)) = self.origin(work) else { return };
         if self.spans.open.len() + self.spans.ended.len() >= HELD_MAX {
             return;
         }
         let (name, kind) = match work {
-            Work::Request { request, .. } => {
+            WorkItem::Request { request, .. } => {
                 let is_query = request.verb == Verb::Query;
                 let registry = &self.setup.registry;
                 (registry.operation(request.to.kind, request.tag, is_query), SpanKind::Server)
             }
-            Work::Link(from) => {
+            WorkItem::Link(from) => {
                 let (envelope, n) = self.inbox.head(*from).expect("a link in line has a head");
                 let (parcel, _) = envelope.message(n).expect("envelopes are never empty");
                 let name = self.setup.registry.operation(parcel.kind, parcel.command, false);
                 (name, SpanKind::Consumer)
             }
-            Work::WakeUp(key) => {
+            WorkItem::WakeUp(key) => {
                 let due = &self.due[key];
                 (self.setup.registry.operation(due.to.kind, due.command, false), SpanKind::Consumer)
             }
@@ -108,16 +108,16 @@ impl Executor {
     }
 
     /// The sampled trace of some work, and since when it waits.
-    fn origin(&self, work: &Work) -> Option<(Trace, Time)> {
+    fn origin(&self, work: &WorkItem) -> Option<(Trace, Time)> {
         match work {
-            Work::Request { request, at, .. } => {
+            WorkItem::Request { request, at, .. } => {
                 request.trace.is_sampled().then_some((request.trace, *at))
             }
-            Work::Link(from) => {
+            WorkItem::Link(from) => {
                 let (envelope, n) = self.inbox.head(*from)?;
                 Some((envelope.trace(n)?, envelope.time))
             }
-            Work::WakeUp(key) => {
+            WorkItem::WakeUp(key) => {
                 Some((*self.spans.wake_ups.get(key)?, crate::storage::wake_up_at(key)?))
             }
         }
@@ -129,18 +129,19 @@ impl Executor {
     }
 
     /// Ends an attempt. If the work is not handled yet, its next attempt begins another span.
-    pub(super) fn end_attempt(&mut self, work: &Work, is_handled: bool) {
-        if let (Work::WakeUp(key), true) = (work, is_handled) {
+    pub(super) fn end_attempt(&mut self, work: &WorkItem, is_handled: bool) {
+        if let (WorkItem::WakeUp(key), true) = (work, is_handled) {
             self.spans.wake_ups.remove(key);
         }
         let Some(span) = self.spans.current.take().filter(|_| is_handled) else { return };
         let key = match work {
-            Work::Request { ticket, .. } => (Awaited::Answer(*ticket), 0),
-            Work::Link(_) | Work::WakeUp(_) => {
-                (Awaited::Record(self.flight.proposed + 1), self.spans.count)
+            WorkItem::Request { ticket, .. } => (SpanEndTrigger::Answer(*ticket), 0),
+            WorkItem::Link(_) | WorkItem::WakeUp(_) => {
+                (SpanEndTrigger::Record(self.flight.proposed + 1), self.spans.count)
             }
         };
-        let is_query = matches!(work, Work::Request { request, .. } if request.verb == Verb::Query);
+        let is_query =
+            matches!(work, WorkItem::Request { request, .. } if request.verb == Verb::Query);
         self.spans.open.insert(key, (span, (!is_query).then_some(self.now)));
     }
 
@@ -158,7 +159,8 @@ impl Executor {
 
     /// Ends the span of a request.
     pub(super) fn end_request_span(&mut self, ticket: u64, answer: &Answer) {
-        let Some((mut span, handled)) = self.spans.open.remove(&(Awaited::Answer(ticket), 0))
+        let Some((mut span, handled)) =
+            self.spans.open.remove(&(SpanEndTrigger::Answer(ticket), 0))
         else {
             return;
         };
@@ -174,7 +176,7 @@ impl Executor {
     /// Ends the spans of messages and wake-ups in the records up to `sequence`.
     pub(super) fn end_record_spans(&mut self, sequence: u64, error: Option<&str>) {
         while let Some(first) = self.spans.open.first_entry()
-            && first.key().0 <= Awaited::Record(sequence)
+            && first.key().0 <= SpanEndTrigger::Record(sequence)
         {
             let (mut span, handled) = first.remove();
             span.error = span.error.or(error.map(str::to_owned));

@@ -14,17 +14,17 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use entity::transaction::Want;
+use entity::transaction::RowRequest;
 use entity::{Key, Time, data};
 
-use super::control::{Awaited, Control};
-use super::interface::{Admission, Setup};
+use super::control::{Control, LinkWaitReason};
+use super::interface::{Admission, ExecutorSetup};
 use super::operate::is_for_shard;
-use super::replies::Replies;
+use super::replies::ReplyCache;
 use super::shard::Executor;
 use super::stored::encode;
-use super::walk::Walk;
-use crate::ledger::{Fetched, Ledger};
+use super::walk::RangeScan;
+use crate::ledger::{FetchResult, Ledger};
 use crate::limits::{
     HANDOVER_BYTES_MAX, SPLIT_BACKLOG_BYTES_MAX, SPLIT_BYTES_PER_SECOND, SPLIT_CLOSING_MAX,
     SPLIT_STEP_BYTES, SPLIT_WINDOW, SUSPENSION_TTL,
@@ -52,15 +52,15 @@ pub(crate) struct Routing {
 }
 
 /// The in-memory state of a shard's splits.
-pub(super) struct Splits {
+pub(super) struct SplitState {
     pub(super) routing: Routing,
     pub(super) copied_bytes: u64,
     /// The blocked links, by their senders.
-    pub(super) waiting: BTreeMap<ShardId, Awaited>,
+    pub(super) waiting: BTreeMap<ShardId, LinkWaitReason>,
     /// The directory of the meta group, and the shard that is being split.
     known: Arc<Directory>,
     splitting: Option<ShardId>,
-    walk: Option<(Purpose, Walk)>,
+    walk: Option<(ScanPurpose, RangeScan)>,
     /// Number of the envelope with which the copy under way has begun.
     first_envelope: u64,
     /// When the scan may read its next page.
@@ -82,7 +82,7 @@ pub(super) struct Splits {
 
 /// The purpose of a scan of rows.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Purpose {
+enum ScanPurpose {
     /// Sends the rows to the child.
     Copy,
     /// Removes the rows of an earlier copy.
@@ -91,8 +91,8 @@ enum Purpose {
     Sweep,
 }
 
-impl Splits {
-    pub(super) fn new(setup: &Setup) -> Self {
+impl SplitState {
+    pub(super) fn new(setup: &ExecutorSetup) -> Self {
         Self {
             routing: Routing::default(),
             copied_bytes: 0,
@@ -118,7 +118,7 @@ impl Splits {
 
     /// Notes what a record writes, for the copy under way.
     pub(super) fn note_writes(&mut self, sequence: u64, writes: &[Write]) {
-        if let Some((Purpose::Copy, walk)) = &mut self.walk
+        if let Some((ScanPurpose::Copy, walk)) = &mut self.walk
             && !probe::mutant!(SplitMissesWrites)
         {
             walk.note(sequence, writes);
@@ -156,8 +156,8 @@ impl Splits {
         (is_paused && self.walk.is_some()).then_some(self.reads_at)
     }
 
-    pub(super) fn fetched(&mut self, fetched: Fetched, now: Time) {
-        if let (Some((_, walk)), Fetched::Rows(rows)) = (&mut self.walk, fetched) {
+    pub(super) fn fetched(&mut self, fetched: FetchResult, now: Time) {
+        if let (Some((_, walk)), FetchResult::Rows(rows)) = (&mut self.walk, fetched) {
             let bytes: u64 = rows.iter().map(|(key, row)| (key.len() + row.len()) as u64).sum();
             let pause = Duration::from_micros(bytes * 1_000_000 / SPLIT_BYTES_PER_SECOND);
             self.reads_at = now + pause.min(PAUSE_MAX);
@@ -195,7 +195,7 @@ impl Executor {
         self.journals.open.retain(|it, _| directory.shard_of(&it.key) == own);
         self.quarantines.retain(|it| directory.shard_of(&it.key) == own);
         if self.is_being_filled() {
-            self.replies = Replies::default();
+            self.replies = ReplyCache::default();
         }
     }
 
@@ -228,7 +228,7 @@ impl Executor {
     /// Starts or continues the removal of all copied rows. Returns whether it is complete.
     pub(super) fn clear(&mut self) -> bool {
         if self.splits.walk.is_none() && !self.splits.is_cleared {
-            self.begin_walk(Purpose::Clear, &(0..SLOTS));
+            self.begin_walk(ScanPurpose::Clear, &(0..SLOTS));
         }
         take(&mut self.splits.is_cleared)
     }
@@ -249,14 +249,14 @@ impl Executor {
         let may_read = self.splits.paused_until(self.now).is_none();
         if let Some((purpose, mut walk)) = self.splits.walk.take() {
             let is_over = match purpose {
-                Purpose::Copy => self.copy(&mut walk),
-                Purpose::Clear | Purpose::Sweep => self.remove(purpose, &mut walk),
+                ScanPurpose::Copy => self.copy(&mut walk),
+                ScanPurpose::Clear | ScanPurpose::Sweep => self.remove(purpose, &mut walk),
             };
             self.splits.is_closing &= !is_over;
             if !is_over {
                 let ticket = self.ticket();
                 if may_read && let Some(range) = walk.next_fetch(ticket, self.flight.committed) {
-                    ledger.fetch(ticket, Want::Rows(range));
+                    ledger.fetch(ticket, RowRequest::Rows(range));
                 }
                 self.splits.walk = Some((purpose, walk));
             }
@@ -283,28 +283,28 @@ impl Executor {
             return;
         }
         if self.splits.routing.has_leftovers {
-            return self.begin_walk(Purpose::Sweep, &(directory.range(own).end..SLOTS));
+            return self.begin_walk(ScanPurpose::Sweep, &(directory.range(own).end..SLOTS));
         }
         let is_due = self.splits.splitting == Some(own) && self.splits.known.count() == child.0;
         if is_due && self.outbox.backlog(child).0 == 0 {
             self.splits.first_envelope = self.outbox.next_number(child);
             self.send_control(child, &Control::Clear);
             let slots = directory.upper_half(own).expect("the meta group has checked the split");
-            self.begin_walk(Purpose::Copy, &slots);
+            self.begin_walk(ScanPurpose::Copy, &slots);
         }
     }
 
-    fn begin_walk(&mut self, purpose: Purpose, slots: &std::ops::Range<u16>) {
+    fn begin_walk(&mut self, purpose: ScanPurpose, slots: &std::ops::Range<u16>) {
         let mut ranges = storage::of_slots(slots);
-        if purpose != Purpose::Sweep && !probe::mutant!(SplitLeavesReplies) {
+        if purpose != ScanPurpose::Sweep && !probe::mutant!(SplitLeavesReplies) {
             ranges.extend(storage::of_replies());
         }
         let last = self.flight.proposed + u64::from(!self.batch.is_empty());
-        self.splits.walk = Some((purpose, Walk::new(ranges, last)));
+        self.splits.walk = Some((purpose, RangeScan::new(ranges, last)));
     }
 
     /// Removes the next rows. Returns whether all are gone.
-    fn remove(&mut self, purpose: Purpose, walk: &mut Walk) -> bool {
+    fn remove(&mut self, purpose: ScanPurpose, walk: &mut RangeScan) -> bool {
         let rows = walk.take(usize::MAX);
         self.batch.commands += rows.len();
         for row in rows {
@@ -313,18 +313,18 @@ impl Executor {
         if !walk.is_read() {
             return false;
         }
-        if purpose == Purpose::Sweep {
+        if purpose == ScanPurpose::Sweep {
             self.splits.routing.has_leftovers = false;
             self.store_routing();
         } else {
             self.splits.is_cleared = true;
-            self.resume_links(Awaited::Clearing);
+            self.resume_links(LinkWaitReason::Clearing);
         }
         true
     }
 
     /// Sends the next rows to the child. Returns whether the copy is over: handed over, or given up.
-    fn copy(&mut self, walk: &mut Walk) -> bool {
+    fn copy(&mut self, walk: &mut RangeScan) -> bool {
         let child = ShardId(self.setup.directory.count());
         let (envelopes, bytes) = self.outbox.backlog(child);
         let awaited = self.outbox.next_number(child) - envelopes as u64;
@@ -363,7 +363,7 @@ impl Executor {
     }
 
     /// Hands the slots over in the open record, unless the backlog on the shard's link to itself is too large.
-    fn hand_over(&mut self, child: ShardId, walk: &mut Walk) -> bool {
+    fn hand_over(&mut self, child: ShardId, walk: &mut RangeScan) -> bool {
         let own = self.setup.shard;
         if self.outbox.backlog(own).1 > HANDOVER_BYTES_MAX {
             return false;

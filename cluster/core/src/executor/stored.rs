@@ -121,7 +121,7 @@ pub(super) fn decode<D: Data>(bytes: &[u8]) -> D {
 /// Version 3 (release 5) is version 1 with a checkpoint behind the fingerprint: four bytes for its length, and its
 /// bytes. It is sealed like version 1.
 #[derive(Debug, Eq, PartialEq)]
-pub(super) struct Reply {
+pub(super) struct KeyedReply {
     /// When the command was handled.
     pub(super) at: Time,
     /// Fingerprint of the request that used the key; empty for internal commands.
@@ -132,7 +132,7 @@ pub(super) struct Reply {
     pub(super) outcome: Outcome,
 }
 
-impl Reply {
+impl KeyedReply {
     const VERSION: [u8; 2] = [1, 0];
     const SEALED_VERSION: [u8; 2] = [2, 0];
     const CHECKPOINT_VERSION: [u8; 2] = [3, 0];
@@ -173,7 +173,7 @@ impl Reply {
         row.into()
     }
 
-    /// `None` when the row is not what [`Reply::encode`] writes.
+    /// `None` when the row is not what [`KeyedReply::encode`] writes.
     pub(super) fn decode(row: &Bytes) -> Option<Self> {
         let (version, rest) = row.split_first_chunk::<2>()?;
         let (at, rest) = rest.split_first_chunk::<8>()?;
@@ -234,11 +234,11 @@ mod tests {
                 "0100616e6e0700fbffffff0300000005000000000000006e6fffffffffffff",
             ),
             (
-                hex(Reply::encode(Time(5), &[9; 2], &[], &Outcome::Refusal(Bytes::new()))),
+                hex(KeyedReply::encode(Time(5), &[9; 2], &[], &Outcome::Refusal(Bytes::new()))),
                 "0100050000000000000001020909",
             ),
             (
-                hex(Reply::encode(Time(5), &[9; 2], &[8], &Outcome::Reply(vec![7].into()))),
+                hex(KeyedReply::encode(Time(5), &[9; 2], &[8], &Outcome::Reply(vec![7].into()))),
                 "0300050000000000000000020909010000000807",
             ),
         ];
@@ -250,11 +250,13 @@ mod tests {
     #[test]
     fn arbitrary_input_is_a_reply_or_none() {
         let yes = Outcome::Reply(Bytes::from_static(b"yes"));
-        let seeds = [&b""[..], b"asked"].map(|it| Reply::encode(Time(7), &[9; 32], it, &yes));
+        let seeds = [&b""[..], b"asked"].map(|it| KeyedReply::encode(Time(7), &[9; 32], it, &yes));
         fuzz::target("reply").seeds(seeds).run(|bytes| {
             let row = Bytes::copy_from_slice(bytes);
-            if let Some(Reply { at, fingerprint, checkpoint, outcome }) = Reply::decode(&row) {
-                assert_eq!(Reply::encode(at, &fingerprint, &checkpoint, &outcome), row);
+            if let Some(KeyedReply { at, fingerprint, checkpoint, outcome }) =
+                KeyedReply::decode(&row)
+            {
+                assert_eq!(KeyedReply::encode(at, &fingerprint, &checkpoint, &outcome), row);
             }
         });
     }
@@ -264,11 +266,11 @@ mod tests {
         for outcome in [Outcome::Reply(Bytes::from_static(b"yes")), Outcome::Refusal(Bytes::new())]
         {
             let checkpoint = outcome.bytes().clone();
-            let row = Reply::encode(Time(7), &[9; 32], &checkpoint, &outcome);
-            let reply = Reply { at: Time(7), fingerprint: vec![9; 32], checkpoint, outcome };
-            assert_eq!(Reply::decode(&row), Some(reply));
-            assert_eq!(Reply::decode(&row.slice(..40)), None);
+            let row = KeyedReply::encode(Time(7), &[9; 32], &checkpoint, &outcome);
+            let reply = KeyedReply { at: Time(7), fingerprint: vec![9; 32], checkpoint, outcome };
+            assert_eq!(KeyedReply::decode(&row), Some(reply));
+            assert_eq!(KeyedReply::decode(&row.slice(..40)), None);
         }
-        assert_eq!(Reply::decode(&Bytes::from_static(&[2; 20])), None);
+        assert_eq!(KeyedReply::decode(&Bytes::from_static(&[2; 20])), None);
     }
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use entity::Address;
-use entity::transaction::Want;
+use entity::transaction::RowRequest;
 
-use super::journals::Stage;
+use super::journals::JournalStage;
 use super::operate::is_for_shard;
-use super::queue::{Next, Turn, Work};
+use super::queue::{NextWork, WorkItem, WorkTurn};
 use super::shard::Executor;
-use crate::journal::State;
+use crate::journal::JournalState;
 use crate::ledger::Ledger;
 use crate::limits::{LOG_BYTE_NANOS, STEP_TIME};
 use crate::request::{Answer, Failure, Verb};
@@ -28,11 +28,11 @@ const FETCHING_MAX: Duration = Duration::from_secs(4);
 const FETCHES_MIN: usize = 8;
 
 /// How an attempt to handle some work ended.
-pub(super) enum Attempt {
+pub(super) enum AttemptResult {
     /// It is handled.
     Done,
     /// It needs rows that are not in memory. Nothing happened.
-    Miss(Want),
+    Miss(RowRequest),
     /// Its handler runs detached, or it waits for a journal. Nothing has happened yet.
     Detached,
     /// It has to wait until the outbox is shorter. Nothing happened.
@@ -56,8 +56,8 @@ impl Executor {
                 return;
             }
             match self.queue.next() {
-                Some(Next::Ready(work)) => self.begin(ledger, work),
-                Some(Next::Resumed(address, turn)) => self.resume(ledger, &address, turn),
+                Some(NextWork::Ready(work)) => self.begin(ledger, work),
+                Some(NextWork::Resumed(address, turn)) => self.resume(ledger, &address, turn),
                 None => return,
             }
         }
@@ -73,16 +73,16 @@ impl Executor {
         self.batch.commands >= knobs.batch_commands_max || self.batch.bytes >= knobs.batch_bytes
     }
 
-    fn begin(&mut self, ledger: &mut dyn Ledger, work: Work) {
-        if let Work::Request { request, at, .. } = &work
+    fn begin(&mut self, ledger: &mut dyn Ledger, work: WorkItem) {
+        if let WorkItem::Request { request, at, .. } = &work
             && !is_for_shard(&request.to)
         {
             self.detaching.note_wait(self.now.since(*at));
             self.load.count(&request.to, self.now);
         }
-        let mut turn = Turn { work, fetched: BTreeMap::new() };
+        let mut turn = WorkTurn { work, fetched: BTreeMap::new() };
         if self.queue.has_blocked()
-            && !matches!(turn.work, Work::Link(it) if self.needs_mailbox(it, &self.head_message(it)))
+            && !matches!(turn.work, WorkItem::Link(it) if self.needs_mailbox(it, &self.head_message(it)))
         {
             let address = self.concerns(&turn.work);
             match self.queue.wait_behind(&address, turn.work) {
@@ -91,32 +91,32 @@ impl Executor {
             }
         }
         match self.attempt(ledger, &turn) {
-            Attempt::Done | Attempt::Hold => {}
-            Attempt::Miss(want) => {
+            AttemptResult::Done | AttemptResult::Hold => {}
+            AttemptResult::Miss(want) => {
                 let address = self.concerns(&turn.work);
                 self.block(ledger, &address, turn, want);
             }
-            Attempt::Detached => self.await_run(&self.concerns(&turn.work), turn),
-            Attempt::Postpone => self.queue.postpone(turn.work, self.now),
+            AttemptResult::Detached => self.await_run(&self.concerns(&turn.work), turn),
+            AttemptResult::Postpone => self.queue.postpone(turn.work, self.now),
         }
     }
 
-    fn resume(&mut self, ledger: &mut dyn Ledger, address: &Address, turn: Turn) {
+    fn resume(&mut self, ledger: &mut dyn Ledger, address: &Address, turn: WorkTurn) {
         match self.attempt(ledger, &turn) {
-            Attempt::Done | Attempt::Hold => self.unblock(address),
-            Attempt::Miss(want) => match turn.work {
-                Work::Request { ticket, at, .. }
+            AttemptResult::Done | AttemptResult::Hold => self.unblock(address),
+            AttemptResult::Miss(want) => match turn.work {
+                WorkItem::Request { ticket, at, .. }
                     if turn.fetched.len() >= FETCHES_MIN && self.now.since(at) > FETCHING_MAX =>
                 {
                     self.answer(ticket, Answer::Failure(Failure::Overloaded));
                     self.unblock(address);
                 }
-                Work::Request { .. } | Work::Link(_) | Work::WakeUp(_) => {
+                WorkItem::Request { .. } | WorkItem::Link(_) | WorkItem::WakeUp(_) => {
                     self.block(ledger, address, turn, want);
                 }
             },
-            Attempt::Detached => self.await_run(address, turn),
-            Attempt::Postpone => {
+            AttemptResult::Detached => self.await_run(address, turn),
+            AttemptResult::Postpone => {
                 self.queue.postpone(turn.work, self.now);
                 self.unblock(address);
             }
@@ -126,17 +126,17 @@ impl Executor {
     fn unblock(&mut self, address: &Address) {
         // A command that has expired during its detached run has not taken the result.
         self.detaching.results.remove(address);
-        self.decide_journal(address, Stage::Removing, State::Void);
+        self.decide_journal(address, JournalStage::Removing, JournalState::Void);
         self.queue.unblock(address, self.flight.committed);
     }
 
     /// Blocks an entity until its detached run ends.
-    fn await_run(&mut self, address: &Address, mut turn: Turn) {
-        if let Work::Request { begin_by, .. } = &mut turn.work
+    fn await_run(&mut self, address: &Address, mut turn: WorkTurn) {
+        if let WorkItem::Request { begin_by, .. } = &mut turn.work
             && !self.journals.held.contains(address)
         {
             *begin_by = Duration::MAX;
-        } else if let Work::Link(from) = turn.work {
+        } else if let WorkItem::Link(from) = turn.work {
             turn.work = self.release_link(from);
         }
         self.queue.block(address, turn, self.flight.committed);
@@ -144,15 +144,23 @@ impl Executor {
     }
 
     /// Fetches the rows that some work needs, and blocks its entity until they arrive.
-    fn block(&mut self, ledger: &mut dyn Ledger, address: &Address, turn: Turn, want: Want) {
+    fn block(
+        &mut self,
+        ledger: &mut dyn Ledger,
+        address: &Address,
+        turn: WorkTurn,
+        want: RowRequest,
+    ) {
         probe::sometimes!(RanAgain);
         let ticket = self.ticket();
         let widened = match &want {
-            Want::Row(key) => Want::Row(key.clone()),
-            Want::Rows(range) => Want::Rows(self.reader(ledger, &turn.fetched).widened(range)),
+            RowRequest::Row(key) => RowRequest::Row(key.clone()),
+            RowRequest::Rows(range) => {
+                RowRequest::Rows(self.reader(ledger, &turn.fetched).widened(range))
+            }
         };
         ledger.fetch(ticket, widened);
-        if let Work::Link(from) = turn.work {
+        if let WorkItem::Link(from) = turn.work {
             self.prefetch_receivers(ledger, from);
         }
         self.queue.block(address, turn, self.flight.committed);
@@ -170,38 +178,38 @@ impl Executor {
     }
 
     /// The entity that a work item addresses. The shard itself has an address too.
-    fn concerns(&self, work: &Work) -> Address {
+    fn concerns(&self, work: &WorkItem) -> Address {
         match work {
-            Work::Request { request, .. } => request.to.clone(),
-            Work::Link(from) => {
+            WorkItem::Request { request, .. } => request.to.clone(),
+            WorkItem::Link(from) => {
                 let (envelope, n) = self.inbox.head(*from).expect("a link in line has a head");
                 let (parcel, key) = envelope.message(n).expect("envelopes are never empty");
                 Address { kind: parcel.kind, key: key.to_vec() }
             }
-            Work::WakeUp(key) => self.due[key].to.clone(),
+            WorkItem::WakeUp(key) => self.due[key].to.clone(),
         }
     }
 
-    fn attempt(&mut self, ledger: &mut dyn Ledger, turn: &Turn) -> Attempt {
+    fn attempt(&mut self, ledger: &mut dyn Ledger, turn: &WorkTurn) -> AttemptResult {
         let fetched = &turn.fetched;
-        if let Work::Request { ticket, begin_by, .. } = turn.work
+        if let WorkItem::Request { ticket, begin_by, .. } = turn.work
             && self.detaching.elapsed() > begin_by
             && !probe::mutant!(DeadlineIgnored)
         {
             self.answer(ticket, Answer::Failure(Failure::Overloaded));
-            return Attempt::Done;
+            return AttemptResult::Done;
         }
         let (spent, bytes) = (self.detaching.spent, self.batch.bytes);
         self.begin_span(&turn.work);
         let attempt = match &turn.work {
-            Work::Request { ticket, request, .. } => match &request.verb {
+            WorkItem::Request { ticket, request, .. } => match &request.verb {
                 Verb::Query => self.ask(ledger, *ticket, request, fetched),
                 Verb::Command(id) => self.command(ledger, *ticket, request, id, fetched),
             },
-            Work::Link(from) => self.message(ledger, *from, fetched),
-            Work::WakeUp(key) => self.wake_up(ledger, key, fetched),
+            WorkItem::Link(from) => self.message(ledger, *from, fetched),
+            WorkItem::WakeUp(key) => self.wake_up(ledger, key, fetched),
         };
-        self.end_attempt(&turn.work, matches!(attempt, Attempt::Done));
+        self.end_attempt(&turn.work, matches!(attempt, AttemptResult::Done));
         let written = self.batch.bytes.saturating_sub(bytes) as u64;
         let took = self.detaching.spent.saturating_sub(spent);
         self.queue.charge(turn.work.flow(), took + Duration::from_nanos(written * LOG_BYTE_NANOS));

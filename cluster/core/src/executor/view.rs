@@ -4,55 +4,55 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use entity::Address;
-use entity::transaction::{Range, Read, State, Want, overlay};
+use entity::transaction::{Range, Read, RowRequest, RowSource, overlay};
 
-use super::overlay::{Newest, Overlay};
-use crate::ledger::{Fetched, Ledger};
+use super::overlay::{Overlay, UncommittedValue};
+use crate::ledger::{FetchResult, Ledger};
 use crate::storage::{entity_prefix, join, join_range};
 
 /// Rows fetched for a handler that runs again, by request. The keys are the shard's.
-pub(super) type FetchedRows = BTreeMap<Want, Fetched>;
+pub(super) type FetchedRows = BTreeMap<RowRequest, FetchResult>;
 
 /// Reads the rows of a shard.
-pub(super) struct Reader<'a> {
+pub(super) struct ShardReader<'a> {
     pub(super) overlay: &'a Overlay,
     pub(super) fetched: &'a FetchedRows,
-    pub(super) committed: Committed<'a>,
+    pub(super) committed: CommittedSource<'a>,
 }
 
 /// The source of committed rows.
-pub(super) enum Committed<'a> {
+pub(super) enum CommittedSource<'a> {
     Ledger(&'a dyn Ledger),
     /// The row source of a detached run.
-    Rows(&'a dyn State),
+    Rows(&'a dyn RowSource),
 }
 
-impl Reader<'_> {
+impl ShardReader<'_> {
     /// Reads one row.
     pub(super) fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         match self.overlay.get(key) {
-            Some(Newest::Written(row)) => return Read::Ready(Some(row.clone())),
-            Some(Newest::Removed) => return Read::Ready(None),
+            Some(UncommittedValue::Written(row)) => return Read::Ready(Some(row.clone())),
+            Some(UncommittedValue::Removed) => return Read::Ready(None),
             None => {}
         }
         if !self.fetched.is_empty()
-            && let Some(Fetched::Row(row)) = self.fetched.get(&Want::Row(key.to_vec()))
+            && let Some(FetchResult::Row(row)) = self.fetched.get(&RowRequest::Row(key.to_vec()))
         {
             return Read::Ready(row.clone());
         }
         match self.committed {
-            Committed::Ledger(it) => it.get(key),
-            Committed::Rows(it) => it.get(key),
+            CommittedSource::Ledger(it) => it.get(key),
+            CommittedSource::Rows(it) => it.get(key),
         }
     }
 
     /// Reads a range.
     pub(super) fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        let base = match self.fetched.get(&Want::Rows(range.clone())) {
-            Some(Fetched::Rows(rows)) => Read::Ready(rows.clone()),
-            Some(Fetched::Row(_)) | None => match self.committed {
-                Committed::Ledger(it) => it.scan(&self.widened(range)),
-                Committed::Rows(it) => it.scan(&self.widened(range)),
+        let base = match self.fetched.get(&RowRequest::Rows(range.clone())) {
+            Some(FetchResult::Rows(rows)) => Read::Ready(rows.clone()),
+            Some(FetchResult::Row(_)) | None => match self.committed {
+                CommittedSource::Ledger(it) => it.scan(&self.widened(range)),
+                CommittedSource::Rows(it) => it.scan(&self.widened(range)),
             },
         };
         match base {
@@ -71,19 +71,19 @@ impl Reader<'_> {
     }
 }
 
-impl State for Reader<'_> {
+impl RowSource for ShardReader<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        Reader::get(self, key)
+        ShardReader::get(self, key)
     }
 
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        Reader::scan(self, range)
+        ShardReader::scan(self, range)
     }
 
     fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
         match self.committed {
-            Committed::Ledger(it) => it.prefetch(&mut keys.map(Bytes::from)),
-            Committed::Rows(it) => it.prefetch(keys),
+            CommittedSource::Ledger(it) => it.prefetch(&mut keys.map(Bytes::from)),
+            CommittedSource::Rows(it) => it.prefetch(keys),
         }
     }
 }
@@ -91,11 +91,11 @@ impl State for Reader<'_> {
 /// The rows of a durable entity.
 pub(super) struct DurableRows<'a> {
     /// Those of its shard.
-    pub(super) rows: &'a dyn State,
+    pub(super) rows: &'a dyn RowSource,
     pub(super) entity: &'a Address,
 }
 
-impl State for DurableRows<'_> {
+impl RowSource for DurableRows<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         self.rows.get(&join(&entity_prefix(self.entity), key))
     }

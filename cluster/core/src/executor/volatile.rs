@@ -14,10 +14,10 @@ use entity::{Address, Time};
 
 use super::ephemeral::EphemeralRows;
 use super::interface::Admission;
-use super::journals::{Rows, Stage};
-use super::replies::Storage;
+use super::journals::{JournalStage, Rows};
+use super::replies::ReplyLocation;
 use super::shard::Executor;
-use crate::journal::{State, unpack};
+use crate::journal::{JournalState, unpack};
 use crate::limits::{JOURNAL_STEP_PARTS, SUSPENSION_TTL};
 use crate::reply;
 
@@ -26,7 +26,7 @@ const HEAD: [u8; 1] = [Part::Head as u8];
 
 /// The volatile entities of a shard.
 #[derive(Default)]
-pub(super) struct Volatile {
+pub(super) struct VolatileEntities {
     /// The volatile entities that are in memory.
     pub(super) live: BTreeSet<Address>,
     pub(super) is_suspended: bool,
@@ -43,7 +43,7 @@ impl Executor {
         self.volatile.asked_at = Some(self.now);
         self.update_suspension();
         let mut saved =
-            self.journals.open.values().filter(|it| matches!(it.stage, Stage::Restoring(_)));
+            self.journals.open.values().filter(|it| matches!(it.stage, JournalStage::Restoring(_)));
         self.has_saved_all() && saved.all(|it| it.written_by <= self.flight.committed)
     }
 
@@ -54,7 +54,8 @@ impl Executor {
 
     /// Whether nothing is left to save after the open record.
     pub(super) fn has_saved_all(&self) -> bool {
-        let is_saving = self.journals.open.values().any(|it| matches!(it.stage, Stage::Saving(_)));
+        let is_saving =
+            self.journals.open.values().any(|it| matches!(it.stage, JournalStage::Saving(_)));
         !self.can_save() || self.volatile.live.is_empty() && !is_saving
     }
 
@@ -107,7 +108,7 @@ impl Executor {
             let mut resident = resident.expect("it is never evicted");
             resident.rows.write(&HEAD, Some(resident.live.head(self.setup.release)));
             let rows: Rows = Box::new(resident.rows.into_writes());
-            self.enter(&address, Stage::Saving(rows.peekable()), Some(State::Void));
+            self.enter(&address, JournalStage::Saving(rows.peekable()), Some(JournalState::Void));
         }
     }
 
@@ -124,7 +125,7 @@ impl Executor {
             reply.at = self.next_time(Time::default());
             reply.outcome = reply::seal(self.sealer(), reply.outcome);
             let row = self.batch.reply(&reply);
-            self.replies.keep(reply, Storage::Row(row));
+            self.replies.keep(reply, ReplyLocation::Row(row));
             self.batch.commands += 1;
         }
         true
@@ -152,6 +153,6 @@ impl Executor {
                 "a volatile entity starts empty, because this program cannot read its saved state"
             );
         }
-        self.enter(of, Stage::Removing, Some(State::Void));
+        self.enter(of, JournalStage::Removing, Some(JournalState::Void));
     }
 }

@@ -11,7 +11,7 @@ use crate::storage;
 
 /// A scan under way.
 #[derive(Debug)]
-pub(super) struct Walk {
+pub(super) struct RangeScan {
     /// First key and end of each range, in order.
     ranges: Vec<(Bytes, Bytes)>,
     /// All keys before this one have been read.
@@ -25,7 +25,7 @@ pub(super) struct Walk {
     bytes: usize,
 }
 
-impl Walk {
+impl RangeScan {
     pub(super) fn new(mut ranges: Vec<(Bytes, Bytes)>, begins_after: u64) -> Self {
         ranges.sort();
         let (cursor, rows) = (Bytes::new(), BTreeMap::new());

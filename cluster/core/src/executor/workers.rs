@@ -11,16 +11,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use entity::kind::APPLICATION_TAGS;
-use entity::registry::{Live, Outcome, Ran, Registry};
-use entity::transaction::{Effects, Range, Read, Scope, State};
+use entity::registry::{EntityActivation, HandlerResult, Outcome, Registry};
+use entity::transaction::{Effects, Range, Read, RowSource, TransactionScope};
 use entity::{Address, Caller, Durability, Release, Time};
 
-use super::entities::Resident;
+use super::entities::CachedEntity;
 use super::monitor::{FaultCause, HandlerFault, HandlerRun, Monitor};
 use super::overlay::Overlay;
-use super::run::Run;
+use super::run::CommandRun;
 use super::shard::Executor;
-use super::view::{Committed, DurableRows, FetchedRows, Reader};
+use super::view::{CommittedSource, DurableRows, FetchedRows, ShardReader};
 use crate::ledger::Ledger;
 use crate::limits::{DETACH_OVERHEAD, HANDLER_SLOW};
 use crate::slots::META;
@@ -53,11 +53,11 @@ pub trait Workers: Send {
 pub struct DetachedRun {
     to: Address,
     caller: Caller,
-    handler: Handler,
+    handler: HandlerId,
     body: Bytes,
     now: Time,
     effects: Effects,
-    resident: Resident,
+    resident: CachedEntity,
     durability: Durability,
     overlay: Overlay,
     fetched: FetchedRows,
@@ -68,10 +68,10 @@ pub struct DetachedRun {
 }
 
 /// A detached run that has ended, with a fault if the monitor has ended it.
-pub struct Finished(DetachedRun, Ran, Option<HandlerFault>);
+pub struct FinishedRun(DetachedRun, HandlerResult, Option<HandlerFault>);
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
-struct Handler {
+struct HandlerId {
     kind: u16,
     tag: u16,
     is_query: bool,
@@ -79,20 +79,20 @@ struct Handler {
 
 /// The state of an executor's detached runs.
 #[derive(Default)]
-pub(super) struct Detaching {
+pub(super) struct DetachedRuns {
     workers: Option<Box<dyn Workers>>,
     /// The handlers whose last run was slow, for whatever entity.
-    slow: BTreeSet<Handler>,
+    slow: BTreeSet<HandlerId>,
     /// The results that wait for the next attempt of their work.
-    pub(super) results: BTreeMap<Address, (Ran, Effects)>,
+    pub(super) results: BTreeMap<Address, (HandlerResult, Effects)>,
     /// The time that handlers have taken within this step.
     pub(super) spent: Duration,
 }
 
 /// The rows of a run on the shard's thread, which has a time slice.
-struct Sliced<'a>(&'a dyn State, &'a dyn Fn() -> bool);
+struct TimeSlicedRows<'a>(&'a dyn RowSource, &'a dyn Fn() -> bool);
 
-impl State for Sliced<'_> {
+impl RowSource for TimeSlicedRows<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         self.0.get(key)
     }
@@ -110,12 +110,18 @@ impl State for Sliced<'_> {
     }
 }
 
-impl Handler {
+impl HandlerId {
     fn of(self, entity: &Address, at: Time, is_detached: bool) -> HandlerRun<'_> {
         HandlerRun { entity, tag: self.tag, is_query: self.is_query, at, is_detached }
     }
 
-    fn run(self, entity: &dyn Live, scope: &Scope<'_>, effects: &mut Effects, body: &[u8]) -> Ran {
+    fn run(
+        self,
+        entity: &dyn EntityActivation,
+        scope: &TransactionScope<'_>,
+        effects: &mut Effects,
+        body: &[u8],
+    ) -> HandlerResult {
         if self.is_query {
             entity.ask(scope, self.tag, body)
         } else {
@@ -136,10 +142,10 @@ impl DetachedRun {
     }
 
     /// Runs the handler, over the committed rows of the shard. Those may change meanwhile.
-    pub fn run(mut self, committed: &dyn State) -> Finished {
-        let committed = Committed::Rows(committed);
-        let rows = &Reader { overlay: &self.overlay, fetched: &self.fetched, committed };
-        let scope = Scope {
+    pub fn run(mut self, committed: &dyn RowSource) -> FinishedRun {
+        let committed = CommittedSource::Rows(committed);
+        let rows = &ShardReader { overlay: &self.overlay, fetched: &self.fetched, committed };
+        let scope = TransactionScope {
             key: &self.to.key,
             durability: self.durability,
             caller: &self.caller,
@@ -158,15 +164,15 @@ impl DetachedRun {
             self.handler.run(&*self.resident.live, scope, &mut self.effects, &self.body)
         });
         let fault = is_overdue.then(|| watched.fault(FaultCause::Timeout));
-        if !matches!(ran, Ran::Done { outcome: Outcome::Reply(_), .. }) {
+        if !matches!(ran, HandlerResult::Done { outcome: Outcome::Reply(_), .. }) {
             // There may be millions, which would take the shard's thread long to free.
             self.effects.rows.clear();
         }
-        Finished(self, ran, fault)
+        FinishedRun(self, ran, fault)
     }
 }
 
-impl Detaching {
+impl DetachedRuns {
     pub(super) fn begin_step(&mut self) {
         self.spent = Duration::ZERO;
         if let Some(workers) = &mut self.workers {
@@ -186,7 +192,7 @@ impl Detaching {
 
     /// Records the duration of a run. After a slow one, the entity stays detached until the overhead of detaching adds
     /// up to that duration. So a wrong prediction at most doubles the time already lost.
-    fn note(&mut self, handler: Handler, resident: &mut Resident, took: Duration) {
+    fn note(&mut self, handler: HandlerId, resident: &mut CachedEntity, took: Duration) {
         if took < HANDLER_SLOW {
             self.slow.remove(&handler);
             resident.detached_runs_left = resident.detached_runs_left.saturating_sub(1);
@@ -212,7 +218,11 @@ impl Executor {
     }
 
     /// Takes back a detached run of this executor, which has taken so long.
-    pub fn finish(&mut self, Finished(mut detached, mut ran, fault): Finished, took: Duration) {
+    pub fn finish(
+        &mut self,
+        FinishedRun(mut detached, mut ran, fault): FinishedRun,
+        took: Duration,
+    ) {
         if !self.is_serving() {
             return;
         }
@@ -220,12 +230,12 @@ impl Executor {
             // Roost's own handlers always end, but a client of a store can make one take minutes.
             let is_request = !matches!(detached.caller, Caller::Entity(_) | Caller::Itself);
             if is_request && !APPLICATION_TAGS.contains(&detached.to.kind) {
-                ran = Ran::Panicked(fault.cause.to_string());
+                ran = HandlerResult::Panicked(fault.cause.to_string());
             } else {
                 self.note_fault(&fault);
             }
         }
-        if took >= HANDLER_SLOW || !matches!(ran, Ran::Miss(_)) {
+        if took >= HANDLER_SLOW || !matches!(ran, HandlerResult::Miss(_)) {
             self.detaching.note(detached.handler, &mut detached.resident, took);
         }
         self.entities.put(self.entities.place(&detached.to), detached.resident);
@@ -237,15 +247,15 @@ impl Executor {
     pub(super) fn run_handler(
         &mut self,
         ledger: &dyn Ledger,
-        run: &Run<'_>,
+        run: &CommandRun<'_>,
         fetched: &FetchedRows,
         now: Time,
         is_query: bool,
-    ) -> Option<(Ran, Effects)> {
+    ) -> Option<(HandlerResult, Effects)> {
         if let Some(result) = self.detaching.results.remove(run.to) {
             return Some(result);
         }
-        let handler = Handler { kind: run.to.kind, tag: run.command, is_query };
+        let handler = HandlerId { kind: run.to.kind, tag: run.command, is_query };
         if !(self.is_slow(run, handler) && self.may_detach(run))
             && let Some(result) = self.run_in_place(ledger, run, handler, fetched, now)
         {
@@ -260,11 +270,11 @@ impl Executor {
     fn run_in_place(
         &mut self,
         ledger: &dyn Ledger,
-        run: &Run<'_>,
-        handler: Handler,
+        run: &CommandRun<'_>,
+        handler: HandlerId,
         fetched: &FetchedRows,
         now: Time,
-    ) -> Option<(Ran, Effects)> {
+    ) -> Option<(HandlerResult, Effects)> {
         let (mut effects, has_yielded) = (self.no_effects(now), Cell::new(false));
         let may_yield = self.may_detach(run) && !probe::mutant!(YieldIgnored);
         let (began, workers) = (self.detaching.elapsed(), self.detaching.workers.take());
@@ -281,7 +291,8 @@ impl Executor {
         };
         let monitor = self.monitor.take();
         let (ran, _) = self.with_entity(ledger, run, fetched, now, |entity, scope| {
-            let scope = Scope { state: &Sliced(scope.state, &should_yield), ..*scope };
+            let scope =
+                TransactionScope { state: &TimeSlicedRows(scope.state, &should_yield), ..*scope };
             handler.of(run.to, now, false).watch_handler(monitor.as_deref(), &scope, |scope| {
                 handler.run(entity, scope, &mut effects, run.body)
             })
@@ -302,7 +313,7 @@ impl Executor {
         Effects { chance: self.setup.chance ^ now.0, ..Effects::default() }
     }
 
-    fn is_slow(&mut self, run: &Run<'_>, handler: Handler) -> bool {
+    fn is_slow(&mut self, run: &CommandRun<'_>, handler: HandlerId) -> bool {
         if self.detaching.workers.is_none() || self.setup.shard == META {
             return false;
         }
@@ -311,7 +322,7 @@ impl Executor {
             || probe::buggify!(HandlerSlow)
     }
 
-    fn may_detach(&self, run: &Run<'_>) -> bool {
+    fn may_detach(&self, run: &CommandRun<'_>) -> bool {
         // Resealing writes the rows of entities without waiting for their turn.
         self.setup.shard != META
             && (self.resealing.is_done || !self.family(run.to.kind).has_credentials())
@@ -320,8 +331,8 @@ impl Executor {
 
     fn detach(
         &mut self,
-        run: &Run<'_>,
-        handler: Handler,
+        run: &CommandRun<'_>,
+        handler: HandlerId,
         fetched: &FetchedRows,
         now: Time,
     ) -> DetachedRun {

@@ -8,7 +8,7 @@ use entity::{Answer, Context, Handle, Never, Release, Table, data, refusals};
 
 use super::api::NODES_MAX;
 use super::entity::{Meta, Nodes, is_node};
-use super::roster::Roster;
+use super::roster::ClusterMetadata;
 use crate::transport::NodeId;
 
 type Cx<'a> = Context<'a, Meta>;
@@ -182,7 +182,7 @@ fn common_program(release: u16, cx: &Cx<'_>) -> Result<Catalog, CatalogError> {
     previous.map(|it| it.1).ok_or(CatalogError::Builtin)
 }
 
-impl Roster {
+impl ClusterMetadata {
     /// The releases of roost and of the application whose layouts are written.
     pub fn releases(&self) -> Release {
         self.catalog

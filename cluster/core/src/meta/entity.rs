@@ -15,7 +15,7 @@ use super::api::{
 use super::application::{Catalogs, Programs};
 use super::backups::{Backups, Restores};
 use super::grouping::groups_for;
-use super::homes::{GroupCount, GroupsNeeded, Home, Homes};
+use super::homes::{GroupCount, GroupsNeeded, Homes, ShardGroupPlacement};
 use super::leaders::{Leaders, Regions};
 use super::moves::{Drains, Pins, Stores, forget, holds_shards};
 use super::pause::Pauses;
@@ -25,7 +25,7 @@ use super::refusals::{
 };
 use super::splits::Splits;
 use super::starts::{STARTS_KEPT, Start};
-use crate::placement::{Candidate, spread};
+use crate::placement::{PlacementCandidate, spread};
 use crate::sharing::{GroupId, is_shared};
 use crate::slots::META;
 use crate::transport::NodeId;
@@ -178,7 +178,7 @@ impl Meta {
         let candidates: Vec<_> = nodes
             .iter()
             .enumerate()
-            .map(|(index, it)| Candidate::new(NodeId(number(index)), &it.zone, it.weight))
+            .map(|(index, it)| PlacementCandidate::new(NodeId(number(index)), &it.zone, it.weight))
             .collect();
         let groups = self.first_groups(nodes, cx).into_iter().chain([META.0]);
         for (group, placed) in spread(groups, &candidates, self.cluster.copies.into()) {
@@ -200,7 +200,7 @@ impl Meta {
         }
         let groups: Vec<_> = (0..count).map(|_| self.new_group()).collect();
         for (shard, group) in (0..shards).zip(groups.iter().cycle()) {
-            cx.put::<Homes>(&shard, &Home::first(*group));
+            cx.put::<Homes>(&shard, &ShardGroupPlacement::first(*group));
         }
         groups
     }
@@ -396,7 +396,8 @@ impl Handle<TakeIncarnations> for Meta {
 impl Answer<Describe> for Meta {
     fn answer(&self, _: Describe, view: &Context<'_, Self>) -> Result<Description, Never> {
         let mut groups = BTreeMap::from_iter(all::<Assignments>(view));
-        let of_shard = |(shard, home): (u32, Home)| (shard, groups[&home.group].clone());
+        let of_shard =
+            |(shard, home): (u32, ShardGroupPlacement)| (shard, groups[&home.group].clone());
         let shards: Vec<_> = all::<Homes>(view).into_iter().map(of_shard).collect();
         groups.extend(shards);
         Ok(Description {

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::homes::Home;
-use super::roster::Roster;
+use super::homes::ShardGroupPlacement;
+use super::roster::ClusterMetadata;
 use crate::placement::{pin, spread};
 use crate::sharing::{GroupId, SHARED_ABOVE, is_shared};
 use crate::slots::{META, ShardId};
@@ -21,10 +21,10 @@ pub(super) fn groups_for(nodes: usize, copies: u8) -> usize {
     (GROUPS_PER_NODE * nodes.saturating_sub(copies.into())).max(1)
 }
 
-impl Roster {
+impl ClusterMetadata {
     /// The group placement of a shard.
-    pub fn home(&self, shard: ShardId) -> Home {
-        self.homes.get(&shard).cloned().unwrap_or_else(|| Home::first(shard.0))
+    pub fn home(&self, shard: ShardId) -> ShardGroupPlacement {
+        self.homes.get(&shard).cloned().unwrap_or_else(|| ShardGroupPlacement::first(shard.0))
     }
 
     /// The group that replicates a shard.
@@ -51,14 +51,14 @@ impl Roster {
         };
         has_existed
             && !self.assignments.contains_key(&group)
-            && !self.homes.values().flat_map(Home::groups).any(|it| it == group)
+            && !self.homes.values().flat_map(ShardGroupPlacement::groups).any(|it| it == group)
     }
 
     /// The shards of each group once the migrations under way have ended.
     fn grouping(&self) -> BTreeMap<GroupId, Vec<ShardId>> {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for shard in self.shards() {
-            let Home { group, migration, .. } = self.home(shard);
+            let ShardGroupPlacement { group, migration, .. } = self.home(shard);
             groups.entry(migration.map_or(group, |it| it.to)).or_default().push(shard);
         }
         groups

@@ -40,7 +40,7 @@ impl Table for Homes {
     const NAME: &'static str = "homes";
     const TAG: u8 = 15;
     type Key = u32;
-    type Row = Home;
+    type Row = ShardGroupPlacement;
 }
 
 /// The number of groups that the load has required, in the row 0.
@@ -55,7 +55,7 @@ impl Table for GroupsNeeded {
 
 /// The Raft group that replicates a shard, and its migrations.
 #[data]
-pub struct Home {
+pub struct ShardGroupPlacement {
     /// Its group.
     pub group: GroupId,
     /// How often it has migrated.
@@ -77,7 +77,7 @@ pub struct Migration {
     pub is_sealing: bool,
 }
 
-impl Home {
+impl ShardGroupPlacement {
     /// The placement of a shard that has never migrated.
     pub fn first(group: GroupId) -> Self {
         Self { group, epoch: 0, former: None, migration: None }
@@ -94,7 +94,7 @@ impl Home {
 #[data]
 pub struct Migrate {
     pub shard: ShardId,
-    /// The [`Home::epoch`] that the sender knows.
+    /// The [`ShardGroupPlacement::epoch`] that the sender knows.
     pub epoch: u32,
     pub step: MigrationStep,
 }
@@ -164,9 +164,10 @@ impl Meta {
 }
 
 /// The group placement of a shard, if the shard exists.
-pub(super) fn home(shard: ShardId, cx: &Cx<'_>) -> Option<Home> {
+pub(super) fn home(shard: ShardId, cx: &Cx<'_>) -> Option<ShardGroupPlacement> {
     let is_dedicated = || !is_shared(shard.0) && cx.get::<Assignments>(&shard.0).is_some();
-    cx.get::<Homes>(&shard.0).or_else(|| is_dedicated().then(|| Home::first(shard.0)))
+    cx.get::<Homes>(&shard.0)
+        .or_else(|| is_dedicated().then(|| ShardGroupPlacement::first(shard.0)))
 }
 
 impl Handle<Migrate> for Meta {
@@ -190,7 +191,7 @@ impl Handle<Migrate> for Meta {
             (MigrationStep::Seal(to), Some(it)) if it.to == to => it.is_sealing = true,
             (MigrationStep::Arrive, &mut Some(Migration { to, is_sealing: true, .. })) => {
                 let former = Some((home.group, cx.now()));
-                home = Home { group: to, epoch: epoch + 1, former, migration: None };
+                home = ShardGroupPlacement { group: to, epoch: epoch + 1, former, migration: None };
             }
             (MigrationStep::Release, None) => {}
             _ => return Err(MigrateError::Changed),

@@ -16,5 +16,5 @@ pub mod starts;
 
 pub use api::{Assignment, Cluster, Member, MetaKey, Metas, NodeRecord};
 pub use entity::Meta;
-pub use roster::Roster;
+pub use roster::ClusterMetadata;
 pub use starts::{Start, Starts};

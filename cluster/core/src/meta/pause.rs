@@ -5,7 +5,7 @@ use entity::{Context, Handle, Problem, ProblemClass, Table, data};
 use super::entity::Meta;
 use super::moves::check_move;
 use super::refusals::MoveError;
-use super::roster::Roster;
+use super::roster::ClusterMetadata;
 
 const PAUSED: ProblemClass = ProblemClass { status: 503, code: "cluster_paused" };
 
@@ -35,7 +35,7 @@ impl Handle<SetPause> for Meta {
     }
 }
 
-impl Roster {
+impl ClusterMetadata {
     /// Fails if the cluster is paused. Call it before work that acts on external systems.
     pub fn check_not_paused(&self) -> Result<(), Problem> {
         let why = "The cluster is paused. An operator ends that with `roost resume`.";

@@ -15,14 +15,14 @@ use super::api::{
 use super::application::Catalogs;
 use super::backups::{BackupState, Backups, RestoreStage, Restores, SetRestore};
 use super::entity::{Assignments, FIRST_LIFE, Followers, LastStarts, Meta, Nodes};
-use super::homes::{GroupsNeeded, Home, Homes, NeedGroups};
+use super::homes::{GroupsNeeded, Homes, NeedGroups, ShardGroupPlacement};
 use super::leaders::{Leaders, PreferRegion, Regions};
 use super::moves::{Drains, Pins, Stores};
 use super::pause::{Pauses, SetPause};
 use super::splits::{Split, Splits};
 use super::starts::Start;
 use crate::operator::Shards;
-use crate::placement::{Candidate, region};
+use crate::placement::{PlacementCandidate, region};
 use crate::request::Failure;
 use crate::sharing::{GroupId, SHARED_ABOVE, is_shared};
 use crate::slots::{Directory, META, ShardId, Slot};
@@ -31,14 +31,14 @@ use crate::transport::NodeId;
 
 /// A node's view of the cluster's nodes and assignments, which may be stale.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Roster {
+pub struct ClusterMetadata {
     /// The cluster-wide state; its incarnation is 0 before the cluster is founded.
     pub cluster: Cluster,
     pub nodes: BTreeMap<NodeId, NodeRecord>,
     /// The assignment of each Raft group.
     pub assignments: BTreeMap<GroupId, Assignment>,
     /// The placements of the shards that are in a shared group, or migrating to one.
-    pub homes: BTreeMap<ShardId, Home>,
+    pub homes: BTreeMap<ShardId, ShardGroupPlacement>,
     /// The number of groups that the load has required.
     pub groups_needed: u32,
     /// The newest replica generation that was allocated. A higher one is newer than this metadata.
@@ -69,7 +69,7 @@ pub struct Roster {
     directory: Option<Arc<Directory>>,
 }
 
-impl Roster {
+impl ClusterMetadata {
     /// Most rows that it is read from: seven for each node and each shard, and a few others.
     pub const ROWS_MAX: usize = 8 * (NODES_MAX + SHARDS_MAX as usize);
 
@@ -143,7 +143,8 @@ impl Roster {
                 } else if *table == Leaders::TAG {
                     self.leaders.extend(NodeId::decode(row).map(|it| (number, it)));
                 } else if *table == Homes::TAG {
-                    self.homes.extend(Home::decode(row).map(|it| (ShardId(number), it)));
+                    self.homes
+                        .extend(ShardGroupPlacement::decode(row).map(|it| (ShardId(number), it)));
                 } else if *table == GroupsNeeded::TAG {
                     self.groups_needed = NeedGroups::decode(row).map_or(0, |it| it.count);
                 } else if *table == Regions::TAG {
@@ -205,9 +206,9 @@ impl Roster {
     }
 
     /// The nodes that take shards and blobs, without those that are `gone`.
-    pub fn candidates(&self, gone: &BTreeSet<NodeId>) -> Vec<Candidate<'_>> {
+    pub fn candidates(&self, gone: &BTreeSet<NodeId>) -> Vec<PlacementCandidate<'_>> {
         let nodes = self.nodes.iter().filter(|it| self.weight(*it.0) > 0 && !gone.contains(it.0));
-        nodes.map(|(node, it)| Candidate::new(*node, &it.zone, it.weight)).collect()
+        nodes.map(|(node, it)| PlacementCandidate::new(*node, &it.zone, it.weight)).collect()
     }
 
     /// The effective replication factor: `copies`, or fewer if fewer nodes accept replicas.
@@ -325,7 +326,7 @@ mod tests {
         ];
         let seeds = [seeds.concat()].into_iter().chain(seeds);
         fuzz::target("roster").seeds(seeds).growth(1_024).run(|bytes| {
-            let roster = Roster::read(rows(bytes));
+            let roster = ClusterMetadata::read(rows(bytes));
             let address = Address { kind: 7, key: bytes.to_vec() };
             if let Ok(shard) = roster.shard_for(&address) {
                 assert!(shard.0 < roster.cluster.shards);

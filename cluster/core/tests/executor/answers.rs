@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn an_answer_waits_until_what_it_saw_is_durable() {
     let mut world = World::new(1);
-    world.shards[0].memory.script([Fate::Delay(3)]);
+    world.shards[0].memory.script([CommitFate::Delay(3)]);
     let write = world.start(&name("a"), &Add { n: 4 });
     world.step();
     let read = world.send(request::<Tallies, _>(&name("a"), 1, &Look, Verb::Query));
@@ -25,7 +25,7 @@ fn an_answer_waits_until_what_it_saw_is_durable() {
 fn nothing_that_was_lost_is_ever_answered() {
     let mut world = World::new(1);
     world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
-    world.shards[0].memory.script([Fate::Rival]);
+    world.shards[0].memory.script([CommitFate::Rival]);
     let write = world.start(&name("a"), &Add { n: 4 });
     let read = world.send(request::<Tallies, _>(&name("a"), 1, &Look, Verb::Query));
     world.settle();
@@ -37,7 +37,7 @@ fn nothing_that_was_lost_is_ever_answered() {
 
 #[test]
 fn an_unknown_outcome_is_reported_and_a_retry_resolves_it() {
-    for (fate, expected) in [(Fate::CommitUnknown, 6), (Fate::DropUnknown, 6)] {
+    for (fate, expected) in [(CommitFate::CommitUnknown, 6), (CommitFate::DropUnknown, 6)] {
         let mut world = World::new(1);
         world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
         world.shards[0].memory.script([fate]);
@@ -52,9 +52,10 @@ fn an_unknown_outcome_is_reported_and_a_retry_resolves_it() {
 
 #[test]
 fn records_in_flight_may_complete_in_any_order() {
-    let mut world = World::with(1, Knobs { batch_commands_max: 1, ..Knobs::default() });
+    let mut world =
+        World::with(1, ExecutorLimits { batch_commands_max: 1, ..ExecutorLimits::default() });
     world.shards[0].memory.completion_order = CompletionOrder::Reversed;
-    world.shards[0].memory.script([Fate::Delay(2)]);
+    world.shards[0].memory.script([CommitFate::Delay(2)]);
     let tickets: Vec<_> = (1..=5).map(|n| world.start(&name("a"), &Add { n })).collect();
     world.settle();
     let sums: Vec<_> = tickets
@@ -68,10 +69,11 @@ fn records_in_flight_may_complete_in_any_order() {
 #[test]
 fn a_small_record_gathers_while_another_is_in_flight() {
     for (batch_commands_eager, expected) in [(64, 2), (3, 3), (1, 5)] {
-        let mut world = World::with(1, Knobs { batch_commands_eager, ..Knobs::default() });
+        let mut world =
+            World::with(1, ExecutorLimits { batch_commands_eager, ..ExecutorLimits::default() });
         world.settle();
         world.shards[0].memory.keep_history();
-        world.shards[0].memory.script([Fate::Delay(20)]);
+        world.shards[0].memory.script([CommitFate::Delay(20)]);
         for n in 1..=5 {
             world.start(&name("a"), &Add { n });
             world.step();
@@ -86,7 +88,8 @@ fn a_small_record_gathers_while_another_is_in_flight() {
 #[test]
 fn an_activation_that_lost_the_shard_while_it_was_loading_never_serves() {
     assert_kills(Mutant::LoadUnconfirmed, || {
-        let mut world = World::with(1, Knobs { load_rows: 1, ..Knobs::default() });
+        let mut world =
+            World::with(1, ExecutorLimits { load_rows: 1, ..ExecutorLimits::default() });
         let forward = Forward { others: vec![name("b")], n: 2, wants_refusal: false };
         world.call(&name("a"), &forward).unwrap().unwrap();
         world.shards[0].memory.delay_fetches(3);
@@ -113,11 +116,15 @@ fn an_activation_that_lost_the_shard_while_it_was_loading_never_serves() {
 
 #[test]
 fn what_an_old_activation_asked_for_means_nothing_to_the_next() {
-    for reads in [Reads::Warm, Reads::Cold] {
+    for reads in [ReadBehavior::Warm, ReadBehavior::Cold] {
         let mut world = World::new(1);
         world.shards[0].memory.reads = reads;
         for round in 1..=10 {
-            world.shards[0].memory.script([Fate::Commit, Fate::Delay(3), Fate::Commit]);
+            world.shards[0].memory.script([
+                CommitFate::Commit,
+                CommitFate::Delay(3),
+                CommitFate::Commit,
+            ]);
             for n in 0..3 {
                 world.start(&name(&format!("{n}")), &Add { n: 2 });
                 world.step();
@@ -149,7 +156,7 @@ fn a_deposed_executor_answers_no_query() {
 fn a_record_that_committed_before_a_query_does_not_confirm_it() {
     assert_kills(Mutant::OldRecordConfirms, || {
         let mut world = World::new(1);
-        world.shards[0].memory.script([Fate::Delay(3)]);
+        world.shards[0].memory.script([CommitFate::Delay(3)]);
         let write = world.start(&name("a"), &Add { n: 2 });
         world.step();
         while world.shards[0].memory.advance() {}

@@ -75,9 +75,9 @@ fn pages_of_the_log_say_where_to_go_on() {
 #[test]
 fn the_log_can_be_followed() {
     let mut world = World::new(1);
-    world.shards[0].executor.input(Input::Follow(event_log(ShardId(0))));
+    world.shards[0].executor.input(ExecutorInput::Follow(event_log(ShardId(0))));
     announce(&mut world, 2).unwrap().unwrap();
-    world.shards[0].memory.script([Fate::Rival]);
+    world.shards[0].memory.script([CommitFate::Rival]);
     announce(&mut world, 2).unwrap_err();
     let offsets: Vec<_> = world.published.iter().map(|it| it.offset.0).collect();
     assert_eq!(offsets, [1, 2], "what did not commit is not told");

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::executor::{FaultCause, HandlerFault, Knobs};
+use cluster::executor::{ExecutorLimits, FaultCause, HandlerFault};
 use cluster::inspect::{EntityContents, ReadEntity};
 use cluster::operator::{ListDeadLetters, ListQuarantined, QuarantineEntity, ReportFault};
 use cluster::request::{Failure, Request, Verb};
@@ -95,7 +95,7 @@ impl Lamp {
 /// A world in which lamp 1 is quarantined.
 fn broken() -> World {
     // One message fills the room for those that wait.
-    let knobs = Knobs { outbox_bytes_soft: 100, ..Knobs::default() };
+    let knobs = ExecutorLimits { outbox_bytes_soft: 100, ..ExecutorLimits::default() };
     let (mut world, mut registry) = (World::with(1, knobs), Registry::default());
     registry.add::<Lamp>();
     (world.registry, world.release) = (Arc::new(registry), Release::NEWEST.with_application(1));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cluster::backup::Cut;
+use cluster::backup::ConsistentCut;
 use cluster::executor::Admission;
 use cluster::limits::{COMMAND_AGE_MAX, SPLIT_CLOSING_MAX, SUSPENSION_TTL};
 use cluster::record::Record;
@@ -17,7 +17,8 @@ use super::rig::shelf::{Audit, Refill, Relay, Shelves};
 use super::*;
 
 const PARENT: ShardId = ShardId(0);
-const FATES: [Fate; 4] = [Fate::Delay(5), Fate::CommitUnknown, Fate::DropUnknown, Fate::Rival];
+const FATES: [CommitFate; 4] =
+    [CommitFate::Delay(5), CommitFate::CommitUnknown, CommitFate::DropUnknown, CommitFate::Rival];
 
 #[test]
 fn a_large_command_takes_small_records_and_lets_others_pass() {
@@ -249,7 +250,7 @@ fn simulate(seed: u64, prefix: &str, fault: impl Fn(&mut World, &mut Rng)) {
     let (mut world, mut chance) = (small_world(), Rng::of(seed, "journals"));
     let shelves = in_each_half(prefix);
     if chance.flips() {
-        world.shards[0].memory.reads = Reads::Cold;
+        world.shards[0].memory.reads = ReadBehavior::Cold;
         world.shards[0].memory.delay_fetches(2);
     }
     let (mut commands, split_at) = (Vec::new(), chance.index(16));
@@ -284,7 +285,7 @@ fn simulate(seed: u64, prefix: &str, fault: impl Fn(&mut World, &mut Rng)) {
 
 /// Restores the parent and the child of a split to a point in time, and completes the split.
 fn restore(logs: &[Vec<Record>], at: Time) -> World {
-    let (mut cut, mut rows) = (Cut::new(at), Vec::new());
+    let (mut cut, mut rows) = (ConsistentCut::new(at), Vec::new());
     for (shard, log) in (0..).map(ShardId).zip(logs) {
         for record in log {
             cut.note(shard, record);
@@ -311,7 +312,7 @@ fn in_each_half(prefix: &str) -> [Name; 2] {
 
 /// One shard, in which a dozen rows need a journal.
 fn small_world() -> World {
-    World::with(1, Knobs { journal_part_bytes: 100, ..Knobs::default() })
+    World::with(1, ExecutorLimits { journal_part_bytes: 100, ..ExecutorLimits::default() })
 }
 
 fn run(world: &mut World, steps: usize) {

@@ -50,7 +50,7 @@ fn the_largest_command_fits_a_record_that_is_nearly_full() {
 
 #[test]
 fn a_full_queue_refuses_and_loses_nothing() {
-    let mut world = World::with(1, Knobs { queue_max: 10, ..Knobs::default() });
+    let mut world = World::with(1, ExecutorLimits { queue_max: 10, ..ExecutorLimits::default() });
     let tickets: Vec<_> = (0..15).map(|_| world.start(&name("a"), &Add { n: 2 })).collect();
     world.settle();
     let answers: Vec<_> = tickets.iter().map(|it| world.answers.remove(it).unwrap()).collect();
@@ -93,8 +93,10 @@ fn malformed_requests_are_refused_at_the_door() {
         assert_eq!(world.answers.remove(&ticket), Some(Answer::Failure(expected)));
     }
     let elsewhere = good.clone();
-    world.shards[0].executor.input(Input::Request { ticket: 5_000, request: elsewhere.clone() });
-    world.shards[1].executor.input(Input::Request { ticket: 5_001, request: elsewhere });
+    world.shards[0]
+        .executor
+        .input(ExecutorInput::Request { ticket: 5_000, request: elsewhere.clone() });
+    world.shards[1].executor.input(ExecutorInput::Request { ticket: 5_001, request: elsewhere });
     world.settle();
     let moved = [5_000, 5_001].map(|it| world.answers[&it] == Answer::Failure(Failure::Moved));
     assert!(moved[0] != moved[1], "only one shard has it");

@@ -22,9 +22,9 @@ mod transactions;
 
 use std::time::Duration;
 
-use cluster::executor::{Input, Knobs};
+use cluster::executor::{ExecutorInput, ExecutorLimits};
 use cluster::ledger::Ledger;
-use cluster::memory::{CompletionOrder, Fate, Reads};
+use cluster::memory::{CommitFate, CompletionOrder, ReadBehavior};
 use cluster::operator::{
     DeadLetterError, DeadLetterView, Discard, ListDeadLetters, ListQuarantined, Redrive, Release,
 };
@@ -34,7 +34,7 @@ use cluster::stream::StreamId;
 use entity::registry::Outcome;
 use entity::transaction::Limit;
 use entity::{Address, Command, Id, Key, Kind, Time};
-use probe::{Mutant, Point, Setting, assert_kills};
+use probe::{Mutant, Point, ProbeConfig, assert_kills};
 use rig::kinds::{
     Add, AddError, Announce, CountRows, ForgetLog, Forward, Later, LogOf, Look, Looks, Misbehave,
     Name, Note, Pass, Recall, Recalled, Remember, Tallies, Tick,

@@ -4,15 +4,16 @@ use super::*;
 
 #[test]
 fn a_wake_up_never_comes_before_its_time() {
-    let mut world = World::with(1, Knobs { records_in_flight_max: 1, ..Knobs::default() });
+    let mut world =
+        World::with(1, ExecutorLimits { records_in_flight_max: 1, ..ExecutorLimits::default() });
     world.call(&name("a"), &Later { n: 2, seconds: 60 }).unwrap().unwrap();
     let (now, due) = (world.now, world.now + Duration::from_mins(1));
     world.crash(0);
     world.settle();
     world.shards[0].memory.keep_history();
     // The clock jumps ahead, a due wake-up has to fetch rows, and the clock jumps back before they arrive.
-    world.shards[0].memory.reads = Reads::Cold;
-    world.shards[0].memory.script([Fate::Delay(3)]);
+    world.shards[0].memory.reads = ReadBehavior::Cold;
+    world.shards[0].memory.script([CommitFate::Delay(3)]);
     world.start(&name("b"), &Add { n: 2 });
     world.step();
     world.now = world.now + Duration::from_hours(1);
@@ -28,8 +29,10 @@ fn a_wake_up_never_comes_before_its_time() {
 fn at_the_limit_of_wake_ups_they_replace_themselves_or_wait_without_keeping_the_shard_busy() {
     // Eight may wait.
     for (doublings, per_second) in [(3, 8), (9, 0)] {
-        let mut world =
-            World::with(1, Knobs { wake_ups_max: 2, step_commands_max: 1, ..Knobs::default() });
+        let mut world = World::with(
+            1,
+            ExecutorLimits { wake_ups_max: 2, step_commands_max: 1, ..ExecutorLimits::default() },
+        );
         world.call(&name("a"), &Tick { doublings }).unwrap().unwrap();
         let counts = [(); 6].map(|()| {
             world.pass(Duration::from_millis(1_100));
@@ -109,7 +112,7 @@ fn misrouted_messages_are_resent_once_without_delay() {
     assert_eq!(world.lost(), 1);
     let redirect = |world: &mut World, shard: usize| {
         let other = ShardId(u32::from(shard == 0));
-        world.shards[shard].executor.input(Input::Redirected(other));
+        world.shards[shard].executor.input(ExecutorInput::Redirected(other));
         world.settle();
     };
     redirect(&mut world, 0);
@@ -132,7 +135,7 @@ fn misrouted_messages_are_resent_once_without_delay() {
 fn injected_resends_wait_for_time_to_pass() {
     assert_kills(Mutant::ResendHasty, || {
         let points = [(Point::ResentSoon, 1)].into();
-        let _in_force = Setting { points, ..Setting::default() }.enforce();
+        let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
         probe::setting::stir(true);
         let mut world = World::new(2);
         let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
@@ -236,7 +239,11 @@ fn wake_ups_come_once_when_they_are_due() {
 
 #[test]
 fn full_outboxes_slow_callers_down_and_never_wait_for_each_other() {
-    let knobs = Knobs { outbox_bytes_soft: 2_000, outbox_bytes_hard: 8_000, ..Knobs::default() };
+    let knobs = ExecutorLimits {
+        outbox_bytes_soft: 2_000,
+        outbox_bytes_hard: 8_000,
+        ..ExecutorLimits::default()
+    };
     let mut world = World::with(2, knobs);
     let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
     world.is_cut = true;
@@ -260,11 +267,11 @@ fn full_outboxes_slow_callers_down_and_never_wait_for_each_other() {
 #[test]
 fn two_shards_full_of_answers_to_each_other_go_on() {
     assert_kills(Mutant::FullForEver, || {
-        let knobs = Knobs {
+        let knobs = ExecutorLimits {
             outbox_bytes_soft: 2_000,
             outbox_bytes_hard: 8_000,
             batch_commands_max: 1,
-            ..Knobs::default()
+            ..ExecutorLimits::default()
         };
         let mut world = World::with(2, knobs);
         let names = [world.name_in(0, 0), world.name_in(1, 0)];
@@ -299,7 +306,7 @@ fn an_envelope_is_acknowledged_only_after_its_effect_has_committed() {
     assert_kills(Mutant::AckEarly, || {
         let mut world = World::new(2);
         let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
-        world.shards[1].memory.script([Fate::DropUnknown]);
+        world.shards[1].memory.script([CommitFate::DropUnknown]);
         let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
         world.call(&name(&near), &forward).unwrap().unwrap();
         world.pass(Duration::from_secs(1));

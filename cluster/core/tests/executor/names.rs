@@ -38,7 +38,7 @@ fn a_repeat_of_a_refusal_is_refused_again() {
 #[test]
 fn twins_in_flight_share_one_execution() {
     let mut world = World::new(1);
-    world.shards[0].memory.script([Fate::Delay(2)]);
+    world.shards[0].memory.script([CommitFate::Delay(2)]);
     let id = world.next_id();
     let twin = |world: &mut World| {
         let verb = Verb::Command(id.clone());

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use bytes::Bytes;
-use cluster::executor::{DetachedRun, Finished, HandlerFault, HandlerRun, Monitor, Workers};
+use cluster::executor::{DetachedRun, FinishedRun, HandlerFault, HandlerRun, Monitor, Workers};
 use cluster::request::Request;
-use entity::registry::{Changed, Interceptor, Live, Ran, Registry};
-use entity::transaction::{Effects, Range, Read, Scope, State};
+use entity::registry::{ChangedState, EntityActivation, HandlerResult, Interceptor, Registry};
+use entity::transaction::{Effects, Range, Read, RowSource, TransactionScope};
 use entity::{Caller, Data};
 
 use super::rig::kinds::{Sheet, Tally};
@@ -19,7 +19,7 @@ use super::*;
 #[derive(Clone, Debug, Default)]
 struct Clock(Arc<AtomicU64>);
 
-struct Timed(Box<dyn Live>, Clock);
+struct Timed(Box<dyn EntityActivation>, Clock);
 
 struct Threads(Clock, Sender<DetachedRun>);
 
@@ -31,30 +31,37 @@ struct Machine {
     clock: Clock,
     started: Receiver<DetachedRun>,
     /// Each with its end and its time.
-    running: Vec<(u64, u64, Finished)>,
+    running: Vec<(u64, u64, FinishedRun)>,
 }
 
 impl Interceptor for Clock {
-    fn wrap(&self, _: u16, entity: Box<dyn Live>) -> Box<dyn Live> {
+    fn wrap(&self, _: u16, entity: Box<dyn EntityActivation>) -> Box<dyn EntityActivation> {
         Box::new(Timed(entity, self.clone()))
     }
 }
 
-impl Live for Timed {
-    fn run(&self, scope: &Scope<'_>, effects: &mut Effects, command: u16, body: &[u8]) -> Ran {
+impl EntityActivation for Timed {
+    fn run(
+        &self,
+        scope: &TransactionScope<'_>,
+        effects: &mut Effects,
+        command: u16,
+        body: &[u8],
+    ) -> HandlerResult {
         let mut left = if command == Add::TAG { Add::decode(body).unwrap().n } else { 0 };
         while left > 0 && !scope.state.should_yield() {
             self.1.0.fetch_add(left.min(1_000), Relaxed);
             left = left.saturating_sub(1_000);
         }
         let mut ran = self.0.run(scope, effects, command, body);
-        if let Ran::Done { changed, .. } = &mut ran {
-            *changed = changed.take().map(|it| Changed { live: self.1.wrap(0, it.live), ..it });
+        if let HandlerResult::Done { changed, .. } = &mut ran {
+            *changed =
+                changed.take().map(|it| ChangedState { live: self.1.wrap(0, it.live), ..it });
         }
         ran
     }
 
-    fn ask(&self, scope: &Scope<'_>, query: u16, body: &[u8]) -> Ran {
+    fn ask(&self, scope: &TransactionScope<'_>, query: u16, body: &[u8]) -> HandlerResult {
         self.0.ask(scope, query, body)
     }
 
@@ -96,7 +103,7 @@ impl Monitor for Clock {
     }
 }
 
-impl State for Committed<'_> {
+impl RowSource for Committed<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         self.0.get(key)
     }
@@ -107,7 +114,7 @@ impl State for Committed<'_> {
 }
 
 impl Machine {
-    fn new(knobs: Knobs) -> Self {
+    fn new(knobs: ExecutorLimits) -> Self {
         let (mut world, clock, mut registry) =
             (World::with(1, knobs), Clock::default(), Registry::default());
         registry.add::<Tally>();
@@ -178,7 +185,7 @@ impl Machine {
 /// One account keeps 200 commands that take `cost` waiting, spread over some entities, and another sends ten cheap ones at a
 /// time. Checks the order of each entity and the greedy caller's progress, and returns the other's longest wait.
 fn longest_wait_beside(cost: u64, entities: u64) -> u64 {
-    let mut machine = Machine::new(Knobs::default());
+    let mut machine = Machine::new(ExecutorLimits::default());
     let first = machine.send(1, "first", cost);
     machine.answer(first).unwrap();
     let (mut greedy, mut sums, mut sent, mut longest) = (VecDeque::new(), BTreeMap::new(), 0, 0);
@@ -228,7 +235,7 @@ fn slow_entities_delay_nobody_else() {
 
 #[test]
 fn the_first_slow_run_yields_and_takes_effect_once() {
-    let mut machine = Machine::new(Knobs::default());
+    let mut machine = Machine::new(ExecutorLimits::default());
     let (slow, light) = (machine.send(1, "a", 300_000), machine.send(2, "b", 2));
     assert_eq!(machine.answer(light), Ok(2));
     assert!(machine.now() <= 7_000, "{} microseconds", machine.now());
@@ -238,7 +245,7 @@ fn the_first_slow_run_yields_and_takes_effect_once() {
 #[test]
 fn an_endless_run_with_yield_points_is_ended() {
     for is_message in [true, false] {
-        let mut machine = Machine::new(Knobs::default());
+        let mut machine = Machine::new(ExecutorLimits::default());
         machine.world.shards[0].executor.set_monitor(Some(Arc::new(machine.clock.clone())));
         if is_message {
             machine.forward(&name("a"), u64::MAX - 1);
@@ -257,7 +264,7 @@ fn an_endless_run_with_yield_points_is_ended() {
 
 #[test]
 fn the_callers_of_one_slow_entity_share_it_by_cost() {
-    let mut machine = Machine::new(Knobs::default());
+    let mut machine = Machine::new(ExecutorLimits::default());
     for _ in 0..20 {
         machine.send(1, "a", 50_000);
     }
@@ -269,7 +276,7 @@ fn the_callers_of_one_slow_entity_share_it_by_cost() {
 
 /// A machine with three messages in the mailbox of an entity, of which the first one runs.
 fn with_mailbox(slow: &Name) -> Machine {
-    let mut machine = Machine::new(Knobs::default());
+    let mut machine = Machine::new(ExecutorLimits::default());
     for n in [90_000, 4, 80_000] {
         machine.forward(slow, n);
     }
@@ -293,7 +300,8 @@ fn messages_to_a_slow_entity_hold_up_no_others() {
 
 #[test]
 fn full_mailboxes_hold_the_link_and_lose_nothing() {
-    let mut machine = Machine::new(Knobs { outbox_bytes_soft: 2_000, ..Knobs::default() });
+    let mut machine =
+        Machine::new(ExecutorLimits { outbox_bytes_soft: 2_000, ..ExecutorLimits::default() });
     let others = [vec![name("a"); 30], vec![name("b"); 3]].concat();
     machine.world.start(&name("sender"), &Forward { others, n: 6_000, wants_refusal: false });
     for _ in 0..3_000 {
@@ -331,7 +339,7 @@ fn a_mailbox_keeps_its_order_through_a_failover_and_a_split() {
 
 #[test]
 fn a_detached_run_sees_uncommitted_rows_and_is_not_repeated() {
-    let mut machine = Machine::new(Knobs::default());
+    let mut machine = Machine::new(ExecutorLimits::default());
     let requests = [6_000; 4].map(|n| machine.add(1, "a", n));
     let tickets = [0, 1, 1, 2, 3].map(|it| machine.world.send(requests[it].clone()));
     for _ in 0..1_000 {
@@ -351,7 +359,7 @@ fn a_detached_run_sees_uncommitted_rows_and_is_not_repeated() {
 
 #[test]
 fn a_request_is_not_begun_after_its_deadline() {
-    let mut machine = Machine::new(Knobs::default());
+    let mut machine = Machine::new(ExecutorLimits::default());
     for ticket in 100..104 {
         let request = machine.add(1, "a", 10_000);
         machine.world.shards[0].executor.request(ticket, request, Duration::from_millis(20));
@@ -365,7 +373,7 @@ fn a_request_is_not_begun_after_its_deadline() {
 
 #[test]
 fn a_full_queue_refuses_only_those_that_have_filled_it() {
-    let mut machine = Machine::new(Knobs { queue_max: 256, ..Knobs::default() });
+    let mut machine = Machine::new(ExecutorLimits { queue_max: 256, ..ExecutorLimits::default() });
     let flood = [2; 257].map(|n| machine.send(1, "a", n));
     let light = machine.send(2, "a", 2);
     assert_eq!([flood[256], light].map(|it| machine.answer(it)), [Err(Failure::Overloaded), Ok(4)]);

@@ -114,7 +114,7 @@ impl Monitor for Restarted {
     }
 }
 
-fn diaries(knobs: Knobs) -> World {
+fn diaries(knobs: ExecutorLimits) -> World {
     IS_FIXED.set(false);
     let (mut world, mut registry) = (World::with(1, knobs), Registry::default());
     registry.add::<Diary>();
@@ -166,7 +166,7 @@ fn fault(world: &World, is_query: bool) -> HandlerFault {
 #[test]
 fn timers_and_messages_wait_and_run_in_order_after_the_release() {
     for fails_over in [false, true] {
-        let mut world = diaries(Knobs::default());
+        let mut world = diaries(ExecutorLimits::default());
         for (n, seconds) in [(13, 1), (2, 3), (5, 5), (7, 60)] {
             world.call(&name("a"), &WriteLater(n, seconds)).unwrap().unwrap();
         }
@@ -195,7 +195,7 @@ fn timers_and_messages_wait_and_run_in_order_after_the_release() {
 
 #[test]
 fn a_parked_message_holds_up_only_its_senders_messages_to_its_key() {
-    let mut world = diaries(Knobs::default());
+    let mut world = diaries(ExecutorLimits::default());
     let remembered = |world: &mut World| world.ask(&name("a"), &Recall).unwrap().unwrap().0;
     dictate(&mut world, "b", "a", &[1, 13, 2]);
     assert_eq!(remembered(&mut world), 0, "the receipt of a saga must not pass its step");
@@ -210,7 +210,7 @@ fn a_parked_message_holds_up_only_its_senders_messages_to_its_key() {
 #[test]
 fn a_message_that_panics_leaves_its_receiver_open_to_all_others() {
     for is_released in [true, false] {
-        let mut world = diaries(Knobs::default());
+        let mut world = diaries(ExecutorLimits::default());
         dictate(&mut world, "b", "a", &[1, 13, 5]);
         world.call(&name("a"), &WriteLater(4, 1)).unwrap().unwrap();
         world.call(&name("a"), &Write(2)).unwrap().unwrap();
@@ -237,7 +237,7 @@ fn a_message_that_panics_leaves_its_receiver_open_to_all_others() {
 #[test]
 fn work_waits_for_an_entity_that_cannot_be_loaded() {
     for message_second in [0, 2] {
-        let mut world = diaries(Knobs::default());
+        let mut world = diaries(ExecutorLimits::default());
         world.call(&name("a"), &WriteLater(1, 1)).unwrap().unwrap();
         world.call(&name("a"), &WriteLater(3, 3)).unwrap().unwrap();
         // The sender has a stored head, so it needs no default.
@@ -260,7 +260,7 @@ fn work_waits_for_an_entity_that_cannot_be_loaded() {
 
 #[test]
 fn the_work_of_a_disabled_handler_waits_for_the_next_program() {
-    let mut world = diaries(Knobs::default());
+    let mut world = diaries(ExecutorLimits::default());
     for n in [1, 2] {
         world.call(&name("b"), &WriteLater(n, n)).unwrap().unwrap();
     }
@@ -280,14 +280,14 @@ fn the_work_of_a_disabled_handler_waits_for_the_next_program() {
 
 #[test]
 fn a_panic_is_a_refusal_for_a_sender_that_asks_to_be_told() {
-    let mut world = diaries(Knobs::default());
+    let mut world = diaries(ExecutorLimits::default());
     world.call(&name("b"), &Dare(name("a"))).unwrap().unwrap();
     assert_eq!((numbers(&mut world, "b"), reasons(&mut world).len()), (vec![0], 0));
 }
 
 #[test]
 fn a_failover_after_the_release_keeps_the_order() {
-    let mut world = diaries(Knobs::default());
+    let mut world = diaries(ExecutorLimits::default());
     world.call(&name("a"), &WriteLater(13, 1)).unwrap().unwrap();
     world.pass(Duration::from_secs(2));
     dictate(&mut world, "b", "a", &[1]);
@@ -300,7 +300,7 @@ fn a_failover_after_the_release_keeps_the_order() {
 
 #[test]
 fn new_work_does_not_pass_what_has_waited() {
-    let mut world = diaries(Knobs { step_commands_max: 1, ..Knobs::default() });
+    let mut world = diaries(ExecutorLimits { step_commands_max: 1, ..ExecutorLimits::default() });
     world.call(&name("a"), &WriteLater(20, 1)).unwrap().unwrap();
     dictate(&mut world, "b", "a", &[13, 14, 15, 16, 17, 18, 19]);
     IS_FIXED.set(true);
@@ -313,7 +313,8 @@ fn new_work_does_not_pass_what_has_waited() {
 
 #[test]
 fn messages_above_the_limit_become_dead_letters_and_hold_up_no_link() {
-    let mut world = diaries(Knobs { outbox_bytes_soft: 1_000, ..Knobs::default() });
+    let mut world =
+        diaries(ExecutorLimits { outbox_bytes_soft: 1_000, ..ExecutorLimits::default() });
     dictate(&mut world, "b", "a", &[13, 1, 2, 3, 4]);
     dictate(&mut world, "b", "c", &[5]);
     assert_eq!(numbers(&mut world, "c"), [5]);
@@ -327,7 +328,7 @@ fn messages_above_the_limit_become_dead_letters_and_hold_up_no_link() {
 
 #[test]
 fn a_quarantine_moves_with_its_slot() {
-    let (mut world, key) = (diaries(Knobs::default()), World::new(2).name_in(1, 0));
+    let (mut world, key) = (diaries(ExecutorLimits::default()), World::new(2).name_in(1, 0));
     world.call(&name(&key), &WriteLater(13, 0)).unwrap().unwrap();
     world.pass(Duration::from_secs(1));
     dictate(&mut world, "b", &key, &[1]);
@@ -346,7 +347,7 @@ fn a_quarantine_moves_with_its_slot() {
 
 #[test]
 fn an_operator_quarantines_an_entity_and_discards_its_work() {
-    let mut world = diaries(Knobs::default());
+    let mut world = diaries(ExecutorLimits::default());
     for (n, seconds) in [(13, 1), (13, 60), (2, 61)] {
         world.call(&name("a"), &WriteLater(n, seconds)).unwrap().unwrap();
     }
@@ -381,7 +382,7 @@ fn an_operator_quarantines_an_entity_and_discards_its_work() {
 
 #[test]
 fn pending_work_is_listed_in_pages() {
-    let mut world = diaries(Knobs::default());
+    let mut world = diaries(ExecutorLimits::default());
     for _ in 0..=PENDING_PAGE {
         world.call(&name("a"), &WriteLater(1, 60)).unwrap().unwrap();
     }
@@ -393,7 +394,7 @@ fn pending_work_is_listed_in_pages() {
 #[test]
 fn a_fault_of_the_last_process_is_quarantined_before_any_handler_runs() {
     for (is_query, cluster_release) in [(false, 5), (true, 5), (true, 4)] {
-        let mut world = diaries(Knobs::default());
+        let mut world = diaries(ExecutorLimits::default());
         world.release = entity::Release(cluster_release);
         world.call(&name("a"), &WriteLater(1, 1)).unwrap().unwrap();
         let monitor = Restarted(fault(&world, is_query), false);
@@ -411,7 +412,7 @@ fn a_fault_of_the_last_process_is_quarantined_before_any_handler_runs() {
 
 #[test]
 fn a_fault_from_before_the_release_is_ignored() {
-    let mut world = diaries(Knobs::default());
+    let mut world = diaries(ExecutorLimits::default());
     let quarantines = |world: &mut World, fault: &HandlerFault| {
         world.call(&SHARD, &ReportFault { fault: fault.clone() }).unwrap().unwrap();
         !reasons(world).is_empty()
@@ -427,7 +428,7 @@ fn a_fault_from_before_the_release_is_ignored() {
 
 #[test]
 fn parked_work_waits_until_its_release_has_committed() {
-    let mut world = diaries(Knobs::default());
+    let mut world = diaries(ExecutorLimits::default());
     dictate(&mut world, "b", "a", &[13]);
     world.start(&SHARD, &Release { kind: "diary".into(), key: "a".into() });
     for _ in 0..3 {

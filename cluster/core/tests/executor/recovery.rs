@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster::backup::Cut;
+use cluster::backup::ConsistentCut;
 use cluster::envelope::Envelope;
 use cluster::record::{Fence, Record, Write};
 use cluster::recovery::{Recovery, Survivor, Survivors};
@@ -86,7 +86,7 @@ fn a_forwarded_message_stays_ahead_of_later_ones() {
         world.end_split(parent);
         // Only the first one reaches the parent, and stays in its outbox.
         let first = world.shards[1].memory.rows().find(|it| *it.0 == storage::outbox(parent, 1));
-        world.wire.push_back((parent, Input::Envelope(first.unwrap().1.clone())));
+        world.wire.push_back((parent, ExecutorInput::Envelope(first.unwrap().1.clone())));
         world.broken_link = Some((parent, child));
         world.settle();
 
@@ -220,7 +220,7 @@ impl Remains {
     }
 
     fn restore(&self, recovery: &Recovery) -> World {
-        let (mut cut, mut backup) = (Cut::new(recovery.at), Vec::new());
+        let (mut cut, mut backup) = (ConsistentCut::new(recovery.at), Vec::new());
         for shard in recovery.shards() {
             let (source, takes) = (recovery.source(shard), recovery.filter(shard));
             let writes = source.iter().flat_map(|it| &self.logs[it]).flat_map(|it| &it.writes);

@@ -108,7 +108,7 @@ fn plain_rows(world: &World) -> u64 {
 
 #[test]
 fn rows_are_migrated_locked_and_mended() {
-    for reads in [Reads::Warm, Reads::Cold] {
+    for reads in [ReadBehavior::Warm, ReadBehavior::Cold] {
         let mut world = World::new(1);
         world.shards[0].memory.reads = reads;
         take_over(&mut world, &[]);

@@ -1,7 +1,7 @@
 //! Streams are read whole and pushed after commit, and changes are reported.
 
 use cluster::operator::Shards;
-use cluster::stream::{Lengths, Mark, POSITIONS_MAX, Positions, ReadStream, StreamPage};
+use cluster::stream::{ChangeMark, Lengths, POSITIONS_MAX, Positions, ReadStream, StreamPage};
 use entity::{Offset, Query};
 
 use super::*;
@@ -16,13 +16,13 @@ fn a_stream_has_contiguous_offsets_and_forgets_the_oldest() {
     let mut world = World::new(1);
     for n in 1..=25 {
         if n == 20 {
-            world.shards[0].executor.input(Input::Follow(log_of("a")));
+            world.shards[0].executor.input(ExecutorInput::Follow(log_of("a")));
         }
         world.call(&name("a"), &Add { n: 2 * n }).unwrap().unwrap();
         world.crash(0);
         world.settle();
         if n >= 20 {
-            world.shards[0].executor.input(Input::Follow(log_of("a")));
+            world.shards[0].executor.input(ExecutorInput::Follow(log_of("a")));
         }
     }
     let log = world.ask(&name("a"), &LogOf).unwrap().unwrap().0;
@@ -50,8 +50,8 @@ fn a_stream_can_be_emptied_and_its_offsets_go_on() {
 #[test]
 fn uncommitted_items_are_not_published() {
     let mut world = World::new(1);
-    world.shards[0].executor.input(Input::Follow(log_of("a")));
-    world.shards[0].memory.script([Fate::Commit, Fate::Rival]);
+    world.shards[0].executor.input(ExecutorInput::Follow(log_of("a")));
+    world.shards[0].memory.script([CommitFate::Commit, CommitFate::Rival]);
     world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
     world.call(&name("a"), &Add { n: 4 }).unwrap_err();
     assert_eq!(world.published.len(), 1);
@@ -68,7 +68,7 @@ fn offsets(page: &StreamPage) -> Vec<u64> {
 
 #[test]
 fn nodes_read_streams_by_position() {
-    for reads in [Reads::Warm, Reads::Cold] {
+    for reads in [ReadBehavior::Warm, ReadBehavior::Cold] {
         let mut world = World::new(1);
         world.shards[0].memory.reads = reads;
         assert_eq!(read(&mut world, 1, 10), StreamPage::default());
@@ -97,8 +97,8 @@ fn too_many_positions_are_refused() {
 #[test]
 fn positions_show_what_was_published_before() {
     let mut world = World::new(1);
-    world.shards[0].executor.input(Input::Follow(log_of("a")));
-    world.shards[0].memory.script([Fate::Delay(3)]);
+    world.shards[0].executor.input(ExecutorInput::Follow(log_of("a")));
+    world.shards[0].memory.script([CommitFate::Delay(3)]);
     world.start(&name("a"), &Add { n: 2 });
     world.step();
     let positions = Positions { streams: vec![log_of("a")] };
@@ -115,15 +115,15 @@ fn positions_show_what_was_published_before() {
 #[test]
 fn changes_are_reported_after_commit() {
     let mut world = World::new(1);
-    let mark = Mark::of(&log_of("a").entity);
+    let mark = ChangeMark::of(&log_of("a").entity);
     world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
     assert_eq!(world.changed, [], "nobody wants to know");
-    world.shards[0].executor.input(Input::ReportChanges(true));
+    world.shards[0].executor.input(ExecutorInput::ReportChanges(true));
     world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
     assert_eq!(world.changed, [mark]);
     look(&mut world, "a");
     world.call(&name("a"), &Add { n: 101 }).unwrap().unwrap_err();
-    world.shards[0].memory.script([Fate::Rival]);
+    world.shards[0].memory.script([CommitFate::Rival]);
     world.call(&name("a"), &Add { n: 2 }).unwrap_err();
     assert_eq!(world.changed, [mark], "a question, a refusal and what was lost are no changes");
 }
@@ -131,7 +131,7 @@ fn changes_are_reported_after_commit() {
 #[test]
 fn changes_of_ephemeral_entities_are_reported_at_once() {
     let mut world = World::new(1);
-    world.shards[0].executor.input(Input::ReportChanges(true));
+    world.shards[0].executor.input(ExecutorInput::ReportChanges(true));
     world.call(&name("a"), &Remember { n: 7 }).unwrap().unwrap();
     assert_eq!(world.changed.len(), 1);
 }

@@ -46,7 +46,7 @@ fn a_head_that_cannot_be_read_harms_only_its_entity() {
 #[test]
 fn a_row_that_is_not_in_memory_is_fetched_and_the_handler_runs_again() {
     let mut world = World::new(1);
-    world.shards[0].memory.reads = Reads::Cold;
+    world.shards[0].memory.reads = ReadBehavior::Cold;
     for n in [4, 4, 6] {
         world.call(&name("a"), &Add { n }).unwrap().unwrap();
     }
@@ -64,7 +64,7 @@ fn a_row_that_is_not_in_memory_is_fetched_and_the_handler_runs_again() {
 
 #[test]
 fn entities_leave_memory_and_come_back() {
-    let mut world = World::with(1, Knobs { live_max: 10, ..Knobs::default() });
+    let mut world = World::with(1, ExecutorLimits { live_max: 10, ..ExecutorLimits::default() });
     for round in 1..=3 {
         for n in 0..50 {
             let sum = world.call(&name(&format!("{n}")), &Add { n: 2 });
@@ -111,7 +111,7 @@ fn time_rises_whatever_the_clock_does() {
 #[test]
 fn a_request_that_fetches_for_too_long_makes_way_for_the_next() {
     let mut world = World::new(1);
-    world.shards[0].memory.reads = Reads::Cold;
+    world.shards[0].memory.reads = ReadBehavior::Cold;
     world.call(&name("a"), &Add { n: 4 }).unwrap().unwrap();
     assert_eq!(world.ask(&name("a"), &CountRows(100)), Ok(Ok(1)), "in time");
     world.shards[0].memory.delay_fetches(1);
@@ -129,7 +129,7 @@ fn a_request_that_fetches_for_too_long_makes_way_for_the_next() {
 fn every_command_that_waits_for_a_row_is_resumed() {
     assert_kills(Mutant::WakeUpLost, || {
         let mut world = World::new(1);
-        world.shards[0].memory.reads = Reads::Cold;
+        world.shards[0].memory.reads = ReadBehavior::Cold;
         world.shards[0].memory.delay_fetches(3);
         for _ in 0..200 {
             world.start(&name("a"), &Add { n: 2 });

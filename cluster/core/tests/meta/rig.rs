@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use cluster::executor::{Executor, Input, Knobs, Output, Setup};
+use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
 use cluster::memory::MemoryShard;
 use cluster::meta::api::{Describe, Description, Found};
 use cluster::meta::homes::GroupCount;
-use cluster::meta::{Meta, MetaKey, Metas, NodeRecord, Roster};
+use cluster::meta::{ClusterMetadata, Meta, MetaKey, Metas, NodeRecord};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
 use cluster::slots::{Directory, META};
 use entity::registry::{Outcome, Registry};
@@ -34,14 +34,14 @@ impl Alone {
 
     fn with(mut registry: Registry) -> Self {
         registry.add::<Meta>();
-        let executor = Executor::new(Setup {
+        let executor = Executor::new(ExecutorSetup {
             shard: META,
             incarnation: 1,
             registry: Arc::new(registry),
             directory: Arc::new(Directory::even(1)),
             release: Release::NEWEST,
             chance: 42,
-            knobs: Knobs::default(),
+            knobs: ExecutorLimits::default(),
         });
         Self { memory: MemoryShard::new(), executor, caller: Caller::Operator, number: 0 }
     }
@@ -59,7 +59,7 @@ impl Alone {
         let (caller, trace) = (self.caller.clone(), Trace::default());
         let request = Request { to, caller, verb, tag, body: bytes, trace };
         self.step();
-        self.executor.input(Input::Request { ticket: 1, request });
+        self.executor.input(ExecutorInput::Request { ticket: 1, request });
         self.step().unwrap()
     }
 
@@ -69,7 +69,7 @@ impl Alone {
             self.executor.step(&mut self.memory.seat(0), Time(1_000_000));
             self.memory.advance();
             while let Some(output) = self.executor.output() {
-                if let Output::Answer { answer: Answer::Outcome(answered), .. } = output {
+                if let ExecutorOutput::Answer { answer: Answer::Outcome(answered), .. } = output {
                     outcome = Some(answered);
                 }
             }
@@ -101,10 +101,10 @@ impl Alone {
         self.memory.rows().map(|(key, row)| (key.clone(), row.clone())).collect()
     }
 
-    pub(crate) fn roster(&mut self) -> Roster {
-        let (from, to) = Roster::rows();
+    pub(crate) fn roster(&mut self) -> ClusterMetadata {
+        let (from, to) = ClusterMetadata::rows();
         let rows = self.rows().into_iter();
-        Roster::read(rows.filter(|(key, _)| from[..] <= key[..] && key[..] < to[..]))
+        ClusterMetadata::read(rows.filter(|(key, _)| from[..] <= key[..] && key[..] < to[..]))
     }
 }
 

@@ -15,7 +15,7 @@ use cluster::meta::refusals::{
     MoveError, ResumeError, RetireError,
 };
 use cluster::meta::splits::{BeginSplit, EndSplit, SplitError};
-use cluster::meta::{Member, MetaKey, Metas, NodeRecord, Roster, Starts};
+use cluster::meta::{ClusterMetadata, Member, MetaKey, Metas, NodeRecord, Starts};
 use cluster::slots::{Directory, META, ShardId};
 use cluster::transport::NodeId;
 use entity::{Address, Caller, Id, Key, Kind, Release, Time};
@@ -322,7 +322,7 @@ fn one_node_at_a_time_makes_a_backup() {
     assert_eq!(meta.call(&LeaseBackup { node: b }), Ok(cluster));
     meta.call(&EndBackup { node: b, reached: None }).unwrap();
     let state = BackupState { cluster, lease: None, newest: Some(Time(7)) };
-    assert_eq!(Roster::read(meta.rows()).backups, Some(state));
+    assert_eq!(ClusterMetadata::read(meta.rows()).backups, Some(state));
 }
 
 #[test]
@@ -364,7 +364,7 @@ fn a_restore_begins_before_the_founding_and_never_goes_back() {
     meta.call(&found(&["a"])).unwrap();
     assert_eq!(meta.call(&set(RestoreStage::Blobs)), Ok(RestoreStage::Blobs));
     assert_eq!(meta.call(&set(RestoreStage::Rows)), Ok(RestoreStage::Blobs));
-    let roster = Roster::read(meta.rows());
+    let roster = ClusterMetadata::read(meta.rows());
     assert_eq!((roster.incarnation(), roster.restore), (9, RestoreStage::Blobs));
 }
 

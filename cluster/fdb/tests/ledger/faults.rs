@@ -6,12 +6,12 @@ use std::time::Duration;
 use cluster::ledger::{Completion, Ledger};
 use cluster::record::{Fence, Record, Write};
 use entity::Time;
-use entity::transaction::{Read, Want};
-use fdb::model::{Model, Weather};
+use entity::transaction::{Read, RowRequest};
+use fdb::model::{FdbFaults, Model};
 use fdb::port::Error;
 use fdb::{Fdb, RegisterError};
 use probe::{Mutant, assert_kills};
-use tasks::{Drift, NodeContext};
+use tasks::{ClockDrift, NodeContext};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::suite::{CALM, SHARD, ledger, next, open};
@@ -22,7 +22,7 @@ async fn commit_in_a_storm(seed: u64) -> (Completion, bool) {
     let fdb = open(Arc::new(model.clone()), "a", 0).await;
     let write = Write { key: "k".into(), value: Some("v".into()) };
     let records = [next(fdb.claim(SHARD, 1).await.unwrap(), vec![write])];
-    model.set(Weather { failures: 400, ..CALM });
+    model.set(FdbFaults { failures: 400, ..CALM });
     let take_over = async {
         sleep(Duration::from_millis(seed % 3 * 1_500)).await;
         fdb.claim(SHARD, 2).await
@@ -63,7 +63,7 @@ async fn an_outage_of_an_hour_is_shown_and_outlived() {
         let model = Model::new(1, CALM);
         let fdb = open(Arc::new(model.clone()), "a", 0).await;
         let record = next(fdb.claim(SHARD, 1).await.unwrap(), Vec::new());
-        model.set(Weather { outage: Some(outage), ..CALM });
+        model.set(FdbFaults { outage: Some(outage), ..CALM });
         assert_eq!(
             fdb.commit(SHARD, std::slice::from_ref(&record)).await,
             [Completion::Lost { fence: record.fence }]
@@ -98,7 +98,7 @@ async fn a_short_failure_leaves_the_node_ready() {
     let model = Model::new(1, CALM);
     let fdb = open(Arc::new(model.clone()), "a", 0).await;
     for outage in [Error::UPGRADED, Error::THROTTLED[0], Error::TIMED_OUT] {
-        model.set(Weather { outage: Some(outage), ..CALM });
+        model.set(FdbFaults { outage: Some(outage), ..CALM });
         timeout(Duration::from_secs(9), fdb.probe()).await.unwrap_err();
         assert_eq!(fdb.health().failure, None);
     }
@@ -124,12 +124,12 @@ async fn scans_give_way_and_do_not_starve() {
 async fn a_hot_shard_refuses_a_commit_and_an_upgrade_leaves_it_in_doubt() {
     let fence = Fence { activation: 1, sequence: 1 };
     for (code, end) in [(1235, Completion::Lost { fence }), (1039, Completion::Unknown { fence })] {
-        let model = Model::new(1, Weather { read: Duration::from_millis(100), ..CALM });
+        let model = Model::new(1, FdbFaults { read: Duration::from_millis(100), ..CALM });
         let fdb = open(Arc::new(model.clone()), "a", 0).await;
         let records = [next(fdb.claim(SHARD, 1).await.unwrap(), Vec::new())];
         let fail_after_the_read = async {
             sleep(Duration::from_millis(10)).await;
-            model.set(Weather { outage: Some(Error(code)), ..CALM });
+            model.set(FdbFaults { outage: Some(Error(code)), ..CALM });
         };
         let (ends, ()) = tokio::join!(fdb.commit(SHARD, &records), fail_after_the_read);
         assert_eq!((ends, fdb.health().errors), (vec![end], 0));
@@ -145,7 +145,8 @@ async fn no_shard_is_claimed_below_the_prefix_of_another_cluster() {
 #[tokio::test(start_paused = true)]
 async fn an_idle_activation_notices_the_next() {
     let fdb = open(Arc::new(Model::new(1, CALM)), "a", 0).await;
-    let mut idle = ledger(&fdb, SHARD, 1).with_heartbeat(&NodeContext::new(1, Drift::default()));
+    let mut idle =
+        ledger(&fdb, SHARD, 1).with_heartbeat(&NodeContext::new(1, ClockDrift::default()));
     idle.claim();
     sleep(Duration::from_secs(5)).await;
     assert!(matches!((idle.poll(), idle.poll()), (Some(Completion::Claimed { .. }), None)));
@@ -159,7 +160,7 @@ async fn a_commit_that_a_claim_overtakes_is_lost() {
     let model = Model::new(1, CALM);
     let fdb = open(Arc::new(model.clone()), "a", 0).await;
     let records = [next(fdb.claim(SHARD, 1).await.unwrap(), Vec::new())];
-    model.set(Weather { commit: Duration::from_secs(1), ..CALM });
+    model.set(FdbFaults { commit: Duration::from_secs(1), ..CALM });
     let take_over = async {
         sleep(Duration::from_millis(100)).await;
         model.set(CALM);
@@ -178,8 +179,8 @@ async fn a_fetch_that_a_commit_overtakes_leaves_the_cache_current() {
     let Some(Completion::Claimed { activation, time }) = ledger.poll() else {
         panic!("the claim failed")
     };
-    model.set(Weather { read: Duration::from_millis(200), ..CALM });
-    ledger.fetch(1, Want::Row("k".into()));
+    model.set(FdbFaults { read: Duration::from_millis(200), ..CALM });
+    ledger.fetch(1, RowRequest::Row("k".into()));
     sleep(Duration::from_millis(10)).await;
     model.set(CALM);
     let writes = vec![Write { key: "k".into(), value: Some("v".into()) }];

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use boot::probe::{Probe, Probes, WriteProbe};
-use cluster::executor::{Executor, Input, Knobs, Output, Setup};
+use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
 use cluster::request::{Answer, Request, Trace, Verb};
-use cluster::sender::Sender;
+use cluster::sender::CommandIdAllocator;
 use cluster::slots::{Directory, ShardId};
 use entity::registry::{Outcome, Registry};
 use entity::{Address, Caller, Command, Data, Key, Kind, Release, Time};
@@ -28,8 +28,8 @@ async fn activation(fdb: &Fdb, number: u64) -> (Duration, f64) {
     let (shard, mut registry) = (ShardId(0), Registry::default());
     registry.add::<Probe>();
     let (registry, directory) = (Arc::new(registry), Arc::new(Directory::even(1)));
-    let (release, knobs) = (Release::NEWEST, Knobs::default());
-    let mut executor = Executor::new(Setup {
+    let (release, knobs) = (Release::NEWEST, ExecutorLimits::default());
+    let mut executor = Executor::new(ExecutorSetup {
         shard,
         incarnation: 1,
         registry,
@@ -39,7 +39,7 @@ async fn activation(fdb: &Fdb, number: u64) -> (Duration, f64) {
         knobs,
     });
     let (mut ledger, mut sender, mut chance) =
-        (ledger(fdb, shard, number), Sender::new(number), Rng::of(number, "entities"));
+        (ledger(fdb, shard, number), CommandIdAllocator::new(number), Rng::of(number, "entities"));
     let (began, news, body) =
         (Instant::now(), ledger.news(), WriteProbe { value: "v".repeat(100) }.encoded(release));
     let (mut sent, mut ticket, mut answered, mut opening) = (BTreeMap::new(), 0, 0, Duration::ZERO);
@@ -58,12 +58,13 @@ async fn activation(fdb: &Fdb, number: u64) -> (Duration, f64) {
             let (caller, verb, tag) = (Caller::Operator, Verb::Command(id), WriteProbe::TAG);
             let request =
                 Request { to, caller, verb, tag, body: body.clone(), trace: Trace::default() };
-            executor.input(Input::Request { ticket, request });
+            executor.input(ExecutorInput::Request { ticket, request });
         }
         executor.step(&mut ledger, now);
         let before = answered;
         while let Some(output) = executor.output() {
-            let Output::Answer { ticket, answer: Answer::Outcome(Outcome::Reply(_)) } = output
+            let ExecutorOutput::Answer { ticket, answer: Answer::Outcome(Outcome::Reply(_)) } =
+                output
             else {
                 panic!("{output:?}")
             };

@@ -5,24 +5,24 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::backup::Position;
-use cluster::conformance::{self, Bench};
+use cluster::conformance::{self, LedgerFixture};
 use cluster::ledger::{Completion, Ledger};
 use cluster::record::{Fence, Record, Write};
 use cluster::slots::ShardId;
 use entity::Time;
 use entity::limits::RECORD_BYTES_MAX;
-use entity::transaction::{Order, Range, Read, State};
-use fdb::model::{Model, Weather};
+use entity::transaction::{Order, Range, Read, RowSource};
+use fdb::model::{FdbFaults, Model};
 use fdb::port::Database;
 use fdb::{Fdb, FdbLedger, RegisterError};
 use probe::{Mutant, assert_kills};
-use tasks::{Drift, NodeContext, Offload, Priority};
+use tasks::{ClockDrift, NodeContext, Offload, Priority};
 use tokio::runtime::{Builder, Runtime};
 
 pub(crate) const SHARD: ShardId = ShardId(3);
 
 /// The makers' figures for a sound cluster.
-pub(crate) const CALM: Weather = Weather {
+pub(crate) const CALM: FdbFaults = FdbFaults {
     read: Duration::from_micros(500),
     commit: Duration::from_millis(2),
     failures: 0,
@@ -32,7 +32,7 @@ pub(crate) const CALM: Weather = Weather {
 
 struct Seats<'a>(&'a Runtime, [FdbLedger; 2]);
 
-impl Bench for Seats<'_> {
+impl LedgerFixture for Seats<'_> {
     fn node(&mut self, node: u32) -> Box<dyn Ledger + '_> {
         Box::new(&mut self.1[node as usize])
     }
@@ -54,7 +54,7 @@ pub(crate) async fn open(database: Arc<dyn Database>, name: &str, cache_bytes: u
 }
 
 pub(crate) fn ledger(fdb: &Fdb, shard: ShardId, seed: u64) -> FdbLedger {
-    FdbLedger::new(fdb.clone(), shard, &NodeContext::new(seed << 32, Drift::default()))
+    FdbLedger::new(fdb.clone(), shard, &NodeContext::new(seed << 32, ClockDrift::default()))
 }
 
 /// The record behind a position.
@@ -111,7 +111,7 @@ pub(crate) async fn check_largest_record(fdb: &Fdb) {
 
 #[test]
 fn the_model_conforms() {
-    let short = Weather { page_rows: Some(2), ..CALM };
+    let short = FdbFaults { page_rows: Some(2), ..CALM };
     for (weather, cache_bytes) in [(CALM, 1 << 30), (short, 1 << 30), (short, 0)] {
         let runtime =
             Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
@@ -122,7 +122,7 @@ fn the_model_conforms() {
 
 #[tokio::test(start_paused = true)]
 async fn the_model_keeps_prefixes_apart_and_takes_the_largest_record() {
-    let model = Arc::new(Model::new(1, Weather { page_rows: Some(7), ..CALM }));
+    let model = Arc::new(Model::new(1, FdbFaults { page_rows: Some(7), ..CALM }));
     check_prefixes(Arc::clone(&model) as _, "a").await;
     check_largest_record(&open(model, "b", 0).await).await;
 }
@@ -139,7 +139,7 @@ async fn a_read_on_a_thread_of_a_pool_waits_for_its_rows() {
     ledger.news().notified().await;
     assert_eq!(ledger.rows(&Offload::inline()).get(&key), Read::Miss);
 
-    let read = async |rows: Box<dyn State + Send>| {
+    let read = async |rows: Box<dyn RowSource + Send>| {
         let all = Range { from: b"a".into(), to: b"z".into(), order: Order::Up, limit: 9 };
         threads.run(move || (rows.get(b"key"), rows.scan(&all))).await.unwrap()
     };

@@ -9,12 +9,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::transport::{Class, Lane, MESSAGE_BYTES_MAX, NodeId, Transport};
 use quinn::{Connection, ConnectionError, Endpoint};
-use tasks::{Drift, NodeContext, Shared};
+use tasks::{ClockDrift, NodeContext, Shared};
 use testkit::{TIMEOUT, skip, until};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
-use crate::endpoint::{Quic, Requester, Setup, system_socket};
+use crate::endpoint::{Quic, QuicSetup, Requester, system_socket};
 use crate::hello::CloseReason;
 use crate::identity::{Identity, UNASSIGNED};
 use crate::limits::{DATAGRAM_BYTES_MAX, SOCKET_BYTES};
@@ -45,10 +45,11 @@ impl Node {
     }
 
     fn start_at(places: &Places, place: u32, identity: Identity, socket: UdpSocket) -> Self {
-        let context = NodeContext::new(LIVES.fetch_add(1, Ordering::Relaxed), Drift::default());
+        let context =
+            NodeContext::new(LIVES.fetch_add(1, Ordering::Relaxed), ClockDrift::default());
         let (sender, arrived) = unbounded_channel();
         let known = Arc::clone(places);
-        let setup = Setup {
+        let setup = QuicSetup {
             context: context.clone(),
             identity,
             disk: 0,

@@ -8,7 +8,7 @@ use quinn::{Connecting, Connection, ConnectionError, Endpoint, EndpointConfig, T
 
 use super::identities::identity;
 use super::world::World;
-use crate::hello::{Hello, Purpose};
+use crate::hello::{ConnectionPurpose, Hello};
 use crate::identity::{Identity, name};
 use crate::tls;
 
@@ -60,7 +60,7 @@ impl Stranger {
     ) -> Connection {
         let connection = self.dial(number, at).await.expect("it answers");
         let (mut send, mut receive) = connection.open_bi().await.expect("it listens");
-        let hello = Hello { versions, life: 7, purpose: Purpose::Messages };
+        let hello = Hello { versions, life: 7, purpose: ConnectionPurpose::Messages };
         send.write_all(&hello.encode()).await.expect("it listens");
         let mut version = [0; 2];
         // Refused, if there is none.

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use cluster::transport::{Class, Lane, NodeId, Transport};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
-use tasks::{Drift, NodeContext, Shared};
+use tasks::{ClockDrift, NodeContext, Shared};
 use tokio::runtime::{Builder, RngSeed};
 use tokio::time::{Instant, sleep};
 
@@ -20,7 +20,7 @@ use super::network::{Datagram, Network, Weather};
 use super::socket::Socket;
 use super::trace::Trace;
 use super::word::{Heard, Word};
-use crate::endpoint::{IsMember, Quic, Setup};
+use crate::endpoint::{IsMember, Quic, QuicSetup};
 use crate::identity::Identity;
 
 #[cfg(not(tokio_unstable))]
@@ -99,7 +99,7 @@ pub(super) fn place(number: u32) -> SocketAddr {
 
 impl World {
     fn new(seed: u64, trace: Trace) -> Self {
-        let context = NodeContext::new(seed, Drift::default());
+        let context = NodeContext::new(seed, ClockDrift::default());
         Self {
             network: Network::new(context.seed(), &context, trace.clone()),
             trace,
@@ -130,11 +130,11 @@ impl World {
     ) -> Node {
         let life = self.lives.fetch_add(1, Ordering::Relaxed);
         self.trace.note(format_args!("node {number} begins life {life} at {at}"));
-        let context = NodeContext::new(self.context.seed(), Drift::default());
+        let context = NodeContext::new(self.context.seed(), ClockDrift::default());
         let (socket, heard) = (self.network.bind(at), Arc::<Heard>::default());
         let (places, ears, trace) =
             (Arc::clone(&self.places), Arc::clone(&heard), self.trace.clone());
-        let setup = Setup {
+        let setup = QuicSetup {
             context: context.clone(),
             identity,
             disk,

@@ -195,7 +195,7 @@ fn no_replica(shard: ShardId) -> ExportError {
 }
 
 /// The snapshot that this node has open.
-struct View {
+struct OpenExportSnapshot {
     position: Position,
     epoch: u32,
     /// The request for its next rows, and their first key.
@@ -205,7 +205,7 @@ struct View {
 
 /// Answers the calls of [`Export`], for as long as the node runs.
 pub async fn serve(node: &Node) {
-    let open = Shared::<Option<View>>::default();
+    let open = Shared::<Option<OpenExportSnapshot>>::default();
     let answer = async |body: Bytes| {
         let request = Request::decode(&body).map_err(io::Error::other);
         let response = async { respond(node, &open, request?).await }.await;
@@ -217,7 +217,7 @@ pub async fn serve(node: &Node) {
 
 async fn respond(
     node: &Node,
-    open: &Shared<Option<View>>,
+    open: &Shared<Option<OpenExportSnapshot>>,
     request: Request,
 ) -> io::Result<Response> {
     let now = node.router().peers().context().now();
@@ -231,7 +231,7 @@ async fn respond(
             end = on_disk(node, shard, epoch, ShardReplica::position).await?;
             keep(shard, &target, end.index, hold);
             open.with(|it| {
-                it.replace(View {
+                it.replace(OpenExportSnapshot {
                     position: end,
                     epoch,
                     next: (shard, end.index, 0),
@@ -241,7 +241,7 @@ async fn respond(
         }
         Request::Rows { shard, index, part } => {
             let view = open.with(|it| it.take_if(|view| view.next == (shard, index, part)));
-            let View { position, epoch, mut from, .. } =
+            let OpenExportSnapshot { position, epoch, mut from, .. } =
                 view.ok_or_else(|| io::Error::other("the snapshot is gone"))?;
             let read = move |it: &ShardReplica| {
                 Ok((it.read(position, |rows| rows.page(&mut from, ROWS_BYTES))?, from))
@@ -249,7 +249,12 @@ async fn respond(
             let (chunk, from) = on_disk(node, shard, epoch, read).await?;
             if !chunk.is_empty() {
                 open.with(|it| {
-                    it.replace(View { position, epoch, next: (shard, index, part + 1), from })
+                    it.replace(OpenExportSnapshot {
+                        position,
+                        epoch,
+                        next: (shard, index, part + 1),
+                        from,
+                    })
                 });
                 let writes =
                     chunk.into_iter().map(|(key, value)| Write { key, value: Some(value) });

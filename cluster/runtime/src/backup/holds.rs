@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::sharing::{GroupId, epoch_and_index};
 use cluster::slots::ShardId;
 use tasks::{Moment, Shared};
@@ -22,7 +22,7 @@ impl LogHolds {
     }
 
     /// Up to which entry the log of a group may be purged.
-    pub(crate) fn purgeable(&self, roster: &Roster, group: GroupId, now: Moment) -> u64 {
+    pub(crate) fn purgeable(&self, roster: &ClusterMetadata, group: GroupId, now: Moment) -> u64 {
         let held = |shard, read| {
             let (home, (epoch, index)) = (roster.home(shard), epoch_and_index(read));
             let former = home.former.filter(|it| it.0 == group).map(|_| home.epoch - 1);

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster::executor::Input;
+use cluster::executor::ExecutorInput;
 use cluster::limits::FOLLOWED_MAX;
-use cluster::stream::{Mark, Publication, StreamId};
+use cluster::stream::{ChangeMark, Publication, StreamId};
 use cluster::trace::is_causes;
 use cluster::transport::NodeId;
 use tasks::Moment;
@@ -24,13 +24,13 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// The nodes that follow a shard, and their pending notifications.
 #[derive(Default)]
 pub(crate) struct Subscribers {
-    seats: BTreeMap<NodeId, Seat>,
+    seats: BTreeMap<NodeId, ShardSubscriber>,
     streams: BTreeMap<StreamId, BTreeSet<NodeId>>,
     /// How many streams are followed, each counted once for every node.
     followed: usize,
 }
 
-struct Seat {
+struct ShardSubscriber {
     session: u64,
     /// Number of the last poll.
     asked: u64,
@@ -39,7 +39,7 @@ struct Seat {
     heard: Moment,
     /// Closed, and not sent yet.
     ready: Vec<Frame>,
-    changed: BTreeSet<Mark>,
+    changed: BTreeSet<ChangeMark>,
     published: Vec<Item>,
     bytes: usize,
     /// When the open frame is due to be sent.
@@ -49,7 +49,12 @@ struct Seat {
 impl Subscribers {
     /// Handles a subscriber's poll. Returns the input for the executor; none if the session is unknown, or the poll is
     /// stale or exceeds the limits.
-    pub(crate) fn watch(&mut self, node: NodeId, watch: &Watch, now: Moment) -> Option<Vec<Input>> {
+    pub(crate) fn watch(
+        &mut self,
+        node: NodeId,
+        watch: &Watch,
+        now: Moment,
+    ) -> Option<Vec<ExecutorInput>> {
         let mut inputs = self.leave_the_silent(now);
         let known = self.seats.get(&node).filter(|it| it.session == watch.session);
         let (is_known, asked) = (known.is_some(), known.map_or(0, |it| it.asked));
@@ -60,9 +65,9 @@ impl Subscribers {
         if !is_known {
             inputs.extend(self.leave(node));
             if self.seats.is_empty() {
-                inputs.push(Input::ReportChanges(true));
+                inputs.push(ExecutorInput::ReportChanges(true));
             }
-            self.seats.insert(node, Seat::new(watch.session, now));
+            self.seats.insert(node, ShardSubscriber::new(watch.session, now));
         }
         if let Some(seat) = self.seats.get_mut(&node) {
             (seat.heard, seat.asked) = (now, watch.number);
@@ -72,25 +77,25 @@ impl Subscribers {
         Some(inputs)
     }
 
-    fn follow(&mut self, node: NodeId, stream: &StreamId) -> Option<Input> {
+    fn follow(&mut self, node: NodeId, stream: &StreamId) -> Option<ExecutorInput> {
         let nodes = self.streams.entry(stream.clone()).or_default();
         let is_first = nodes.is_empty();
         self.followed += usize::from(nodes.insert(node));
-        is_first.then(|| Input::Follow(stream.clone()))
+        is_first.then(|| ExecutorInput::Follow(stream.clone()))
     }
 
-    fn unfollow(&mut self, node: NodeId, stream: &StreamId) -> Option<Input> {
+    fn unfollow(&mut self, node: NodeId, stream: &StreamId) -> Option<ExecutorInput> {
         let nodes = self.streams.get_mut(stream)?;
         self.followed -= usize::from(nodes.remove(&node));
         if !nodes.is_empty() {
             return None;
         }
         self.streams.remove(stream);
-        Some(Input::Unfollow(stream.clone()))
+        Some(ExecutorInput::Unfollow(stream.clone()))
     }
 
     /// Removes a node's subscriptions.
-    fn leave(&mut self, node: NodeId) -> Vec<Input> {
+    fn leave(&mut self, node: NodeId) -> Vec<ExecutorInput> {
         if self.seats.remove(&node).is_none() {
             return Vec::new();
         }
@@ -99,14 +104,14 @@ impl Subscribers {
         let mut inputs: Vec<_> =
             followed.iter().filter_map(|stream| self.unfollow(node, stream)).collect();
         if self.seats.is_empty() {
-            inputs.push(Input::ReportChanges(false));
+            inputs.push(ExecutorInput::ReportChanges(false));
         }
         inputs
     }
 
-    fn leave_the_silent(&mut self, now: Moment) -> Vec<Input> {
+    fn leave_the_silent(&mut self, now: Moment) -> Vec<ExecutorInput> {
         let silence = probe::knob!(FollowerSilence, SILENCE_MAX);
-        let is_silent = |(_, seat): &(&NodeId, &Seat)| now - seat.heard > silence;
+        let is_silent = |(_, seat): &(&NodeId, &ShardSubscriber)| now - seat.heard > silence;
         let silent: Vec<_> = self.seats.iter().filter(is_silent).map(|(node, _)| *node).collect();
         silent.into_iter().flat_map(|node| self.leave(node)).collect()
     }
@@ -128,7 +133,7 @@ impl Subscribers {
     }
 
     /// Queues the invalidation of an entity.
-    pub(crate) fn changed(&mut self, mark: Mark, now: Moment) {
+    pub(crate) fn changed(&mut self, mark: ChangeMark, now: Moment) {
         for seat in self.seats.values_mut() {
             seat.changed.insert(mark);
             let due = now + probe::knob!(GatheredFor, GATHERED);
@@ -161,7 +166,7 @@ impl Subscribers {
     }
 }
 
-impl Seat {
+impl ShardSubscriber {
     fn new(session: u64, heard: Moment) -> Self {
         Self {
             session,
@@ -203,7 +208,7 @@ impl Seat {
 mod tests {
     use bytes::Bytes;
     use entity::{Address, Offset};
-    use tasks::{Drift, NodeContext};
+    use tasks::{ClockDrift, NodeContext};
 
     use super::*;
 
@@ -220,16 +225,16 @@ mod tests {
         Publication { of: stream(key), offset: Offset(offset), item: Bytes::from_static(b"item") }
     }
 
-    fn described(inputs: Option<Vec<Input>>) -> Vec<String> {
-        let text = |input: &Input| match input {
-            Input::Follow(it) => format!("+{}", String::from_utf8_lossy(&it.entity.key)),
-            Input::Unfollow(it) => format!("-{}", String::from_utf8_lossy(&it.entity.key)),
-            Input::ReportChanges(is_on) => format!("changes {is_on}"),
-            Input::Request { .. }
-            | Input::Envelope(_)
-            | Input::Acknowledged { .. }
-            | Input::Splits { .. }
-            | Input::Redirected(_) => {
+    fn described(inputs: Option<Vec<ExecutorInput>>) -> Vec<String> {
+        let text = |input: &ExecutorInput| match input {
+            ExecutorInput::Follow(it) => format!("+{}", String::from_utf8_lossy(&it.entity.key)),
+            ExecutorInput::Unfollow(it) => format!("-{}", String::from_utf8_lossy(&it.entity.key)),
+            ExecutorInput::ReportChanges(is_on) => format!("changes {is_on}"),
+            ExecutorInput::Request { .. }
+            | ExecutorInput::Envelope(_)
+            | ExecutorInput::Acknowledged { .. }
+            | ExecutorInput::Splits { .. }
+            | ExecutorInput::Redirected(_) => {
                 unreachable!("an audience sends nothing")
             }
         };
@@ -241,7 +246,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_executor_is_notified_of_first_and_last_subscriber() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (mut audience, now) = (Subscribers::default(), context.now());
         assert!(audience.watch(A, &watch(7, 2, &[], &[]), now).is_none(), "not known");
         let first = audience.watch(A, &watch(7, 1, &["x", "y"], &[]), now);
@@ -260,11 +265,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn items_leave_at_once_and_changes_together() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (mut audience, now) = (Subscribers::default(), context.now());
         audience.watch(A, &watch(7, 1, &["x"], &[]), now);
         audience.watch(B, &watch(8, 1, &[], &[]), now);
-        audience.changed(Mark(5), now);
+        audience.changed(ChangeMark(5), now);
         assert_eq!(audience.leaving(now), []);
         audience.published(item("x", 1), now);
         audience.published(item("y", 1), now);
@@ -282,7 +287,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn long_frames_are_split() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (mut audience, now) = (Subscribers::default(), context.now());
         audience.watch(A, &watch(7, 1, &["x"], &[]), now);
         for offset in 1..=9 {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cluster::request::{Answer, Request};
 use cluster::slots::ShardId;
-use cluster::stream::Mark;
+use cluster::stream::ChangeMark;
 use entity::registry::Outcome;
 use entity::{Address, Caller};
 use tokio::sync::oneshot;
@@ -20,14 +20,14 @@ const ENTRY_BYTES: usize = 512;
 
 /// Cache key: a query to an entity.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(crate) struct Question {
+pub(crate) struct CachedQueryKey {
     pub(crate) to: Address,
     pub(crate) caller: Caller,
     pub(crate) tag: u16,
     pub(crate) body: Bytes,
 }
 
-impl Question {
+impl CachedQueryKey {
     pub(crate) fn of(request: &Request) -> Self {
         let Request { to, caller, tag, body, .. } = request.clone();
         Self { to, caller, tag, body }
@@ -36,13 +36,13 @@ impl Question {
 
 /// Identifies the pending fill of an entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Ticket(u64);
+pub(crate) struct CacheFillTicket(u64);
 
 /// Caches the answers to queries until their entity changes.
 #[derive(Default)]
-pub(crate) struct Cache {
-    young: Half,
-    old: Half,
+pub(crate) struct EntityAnswerCache {
+    young: CacheGeneration,
+    old: CacheGeneration,
     tickets: u64,
     /// Replaces [`CACHE_BYTES_MAX`].
     pub(super) bytes_max: Option<usize>,
@@ -50,22 +50,22 @@ pub(crate) struct Cache {
 
 /// One generation of entries.
 #[derive(Default)]
-pub(super) struct Half {
-    entries: BTreeMap<(ShardId, Mark), Entries>,
+pub(super) struct CacheGeneration {
+    entries: BTreeMap<(ShardId, ChangeMark), EntityCacheEntries>,
     bytes: usize,
 }
 
 /// The entries of one entity. They are boxed, since most entities have one and a map allocates room for eleven.
-type Entries = BTreeMap<Box<Question>, Box<Entry>>;
+type EntityCacheEntries = BTreeMap<Box<CachedQueryKey>, Box<QueryCacheEntry>>;
 
-struct Entry {
-    ticket: Ticket,
+struct QueryCacheEntry {
+    ticket: CacheFillTicket,
     /// The subscription session in which the query was sent. No invalidation is missed while it lasts.
     session: u64,
-    state: State,
+    state: QueryCacheEntryState,
 }
 
-enum State {
+enum QueryCacheEntryState {
     /// The answer is in flight, with its waiting callers.
     Coming(Vec<oneshot::Sender<Outcome>>),
     Here(Outcome),
@@ -73,43 +73,52 @@ enum State {
 
 /// Result of a cache look-up.
 #[derive(Debug)]
-pub(crate) enum Found {
+pub(crate) enum QueryCacheLookup {
     /// The answer is cached.
     Here(Outcome),
     /// The answer is in flight. The channel closes without it if it may not be cached.
     Coming(oneshot::Receiver<Outcome>),
 }
 
-impl Cache {
+impl EntityAnswerCache {
     /// Looks up a query. An entry is valid only if no invalidation from its shard was missed.
     pub(crate) fn get(
         &mut self,
         shard: ShardId,
-        question: &Question,
+        question: &CachedQueryKey,
         session: u64,
-    ) -> Option<Found> {
-        let place = (shard, Mark::of(&question.to));
+    ) -> Option<QueryCacheLookup> {
+        let place = (shard, ChangeMark::of(&question.to));
         if let Some(entry) = self.old.take(place, question) {
             self.put(place, question.clone(), entry);
         }
         let entry = self.young.find(place, question).filter(|it| it.session == session)?;
         Some(match &mut entry.state {
-            State::Here(outcome) => Found::Here(outcome.clone()),
-            State::Coming(waiting) => {
+            QueryCacheEntryState::Here(outcome) => QueryCacheLookup::Here(outcome.clone()),
+            QueryCacheEntryState::Coming(waiting) => {
                 let (sender, receiver) = oneshot::channel();
                 waiting.push(sender);
-                Found::Coming(receiver)
+                QueryCacheLookup::Coming(receiver)
             }
         })
     }
 
     /// Starts to fill an entry. The answer is cached only if the entity does not change before it arrives.
-    pub(crate) fn begin(&mut self, shard: ShardId, question: Question, session: u64) -> Ticket {
+    pub(crate) fn begin(
+        &mut self,
+        shard: ShardId,
+        question: CachedQueryKey,
+        session: u64,
+    ) -> CacheFillTicket {
         self.tickets += 1;
-        let ticket = Ticket(self.tickets);
-        let place = (shard, Mark::of(&question.to));
+        let ticket = CacheFillTicket(self.tickets);
+        let place = (shard, ChangeMark::of(&question.to));
         self.old.take(place, &question);
-        self.put(place, question, Entry { ticket, session, state: State::Coming(Vec::new()) });
+        self.put(
+            place,
+            question,
+            QueryCacheEntry { ticket, session, state: QueryCacheEntryState::Coming(Vec::new()) },
+        );
         ticket
     }
 
@@ -117,15 +126,15 @@ impl Cache {
     pub(crate) fn end(
         &mut self,
         shard: ShardId,
-        question: &Question,
-        ticket: Ticket,
+        question: &CachedQueryKey,
+        ticket: CacheFillTicket,
         answer: Option<(u64, &Answer)>,
     ) {
-        let place = (shard, Mark::of(&question.to));
-        let is_it = |it: &Entry| it.ticket == ticket;
+        let place = (shard, ChangeMark::of(&question.to));
+        let is_it = |it: &QueryCacheEntry| it.ticket == ticket;
         let held = self.young.take_if(place, question, is_it);
         let Some(entry) = held.or_else(|| self.old.take_if(place, question, is_it)) else { return };
-        let (Some((session, Answer::Outcome(outcome))), State::Coming(waiting)) =
+        let (Some((session, Answer::Outcome(outcome))), QueryCacheEntryState::Coming(waiting)) =
             (answer, entry.state)
         else {
             return;
@@ -135,13 +144,13 @@ impl Cache {
                 // The caller that waited may have gone.
                 sender.send(outcome.clone()).ok();
             }
-            let state = State::Here(outcome.clone());
-            self.put(place, question.clone(), Entry { ticket, session, state });
+            let state = QueryCacheEntryState::Here(outcome.clone());
+            self.put(place, question.clone(), QueryCacheEntry { ticket, session, state });
         }
     }
 
     /// Invalidates the entries of changed entities.
-    pub(crate) fn forget(&mut self, shard: ShardId, changed: &[Mark]) {
+    pub(crate) fn forget(&mut self, shard: ShardId, changed: &[ChangeMark]) {
         for mark in changed {
             self.young.forget((shard, *mark));
             self.old.forget((shard, *mark));
@@ -154,11 +163,16 @@ impl Cache {
     }
 
     /// Begins a generation, and returns the entries that were not used during the last one.
-    pub(super) fn age(&mut self) -> Half {
+    pub(super) fn age(&mut self) -> CacheGeneration {
         std::mem::replace(&mut self.old, std::mem::take(&mut self.young))
     }
 
-    fn put(&mut self, place: (ShardId, Mark), question: Question, entry: Entry) {
+    fn put(
+        &mut self,
+        place: (ShardId, ChangeMark),
+        question: CachedQueryKey,
+        entry: QueryCacheEntry,
+    ) {
         let max = probe::knob!(CacheBytes, self.bytes_max.unwrap_or(CACHE_BYTES_MAX));
         if self.young.bytes + bytes(&question, &entry) > max / 2 {
             self.age();
@@ -167,27 +181,40 @@ impl Cache {
     }
 }
 
-impl Half {
-    fn find(&mut self, place: (ShardId, Mark), question: &Question) -> Option<&mut Entry> {
+impl CacheGeneration {
+    fn find(
+        &mut self,
+        place: (ShardId, ChangeMark),
+        question: &CachedQueryKey,
+    ) -> Option<&mut QueryCacheEntry> {
         self.entries.get_mut(&place)?.get_mut(question).map(Box::as_mut)
     }
 
-    fn put(&mut self, place: (ShardId, Mark), question: Question, entry: Entry) {
+    fn put(
+        &mut self,
+        place: (ShardId, ChangeMark),
+        question: CachedQueryKey,
+        entry: QueryCacheEntry,
+    ) {
         self.take(place, &question);
         self.bytes += bytes(&question, &entry);
         self.entries.entry(place).or_default().insert(Box::new(question), Box::new(entry));
     }
 
-    fn take(&mut self, place: (ShardId, Mark), question: &Question) -> Option<Entry> {
+    fn take(
+        &mut self,
+        place: (ShardId, ChangeMark),
+        question: &CachedQueryKey,
+    ) -> Option<QueryCacheEntry> {
         self.take_if(place, question, |_| true)
     }
 
     fn take_if(
         &mut self,
-        place: (ShardId, Mark),
-        question: &Question,
-        is_it: impl Fn(&Entry) -> bool,
-    ) -> Option<Entry> {
+        place: (ShardId, ChangeMark),
+        question: &CachedQueryKey,
+        is_it: impl Fn(&QueryCacheEntry) -> bool,
+    ) -> Option<QueryCacheEntry> {
         let entries = self.entries.get_mut(&place)?;
         entries.get(question).filter(|it| is_it(it))?;
         let entry = entries.remove(question)?;
@@ -198,17 +225,17 @@ impl Half {
         Some(*entry)
     }
 
-    fn forget(&mut self, place: (ShardId, Mark)) {
+    fn forget(&mut self, place: (ShardId, ChangeMark)) {
         for (question, entry) in self.entries.remove(&place).unwrap_or_default() {
             self.bytes -= bytes(&question, &entry);
         }
     }
 }
 
-fn bytes(question: &Question, entry: &Entry) -> usize {
+fn bytes(question: &CachedQueryKey, entry: &QueryCacheEntry) -> usize {
     let answer = match &entry.state {
-        State::Here(Outcome::Reply(bytes) | Outcome::Refusal(bytes)) => bytes.len(),
-        State::Coming(_) => 0,
+        QueryCacheEntryState::Here(Outcome::Reply(bytes) | Outcome::Refusal(bytes)) => bytes.len(),
+        QueryCacheEntryState::Coming(_) => 0,
     };
     ENTRY_BYTES + question.to.key.len() + question.body.len() + answer
 }
@@ -221,34 +248,34 @@ mod tests {
 
     const SHARD: ShardId = ShardId(1);
 
-    fn question(key: &str) -> Question {
+    fn question(key: &str) -> CachedQueryKey {
         let to = Address { kind: 1, key: key.into() };
-        Question { to, caller: Caller::Anyone, tag: 1, body: Bytes::new() }
+        CachedQueryKey { to, caller: Caller::Anyone, tag: 1, body: Bytes::new() }
     }
 
     fn answer(bytes: usize) -> Answer {
         Answer::Outcome(Outcome::Reply(vec![0; bytes].into()))
     }
 
-    fn keep(cache: &mut Cache, key: &str, bytes: usize) {
+    fn keep(cache: &mut EntityAnswerCache, key: &str, bytes: usize) {
         let ticket = cache.begin(SHARD, question(key), 0);
         cache.end(SHARD, &question(key), ticket, Some((0, &answer(bytes))));
     }
 
-    fn kept(cache: &mut Cache, key: &str, session: u64) -> Option<Answer> {
+    fn kept(cache: &mut EntityAnswerCache, key: &str, session: u64) -> Option<Answer> {
         match cache.get(SHARD, &question(key), session)? {
-            Found::Here(outcome) => Some(Answer::Outcome(outcome)),
-            Found::Coming(_) => None,
+            QueryCacheLookup::Here(outcome) => Some(Answer::Outcome(outcome)),
+            QueryCacheLookup::Coming(_) => None,
         }
     }
 
-    fn change(cache: &mut Cache, key: &str) {
-        cache.forget(SHARD, &[Mark::of(&question(key).to)]);
+    fn change(cache: &mut EntityAnswerCache, key: &str) {
+        cache.forget(SHARD, &[ChangeMark::of(&question(key).to)]);
     }
 
     #[test]
     fn an_answer_is_kept_until_its_entity_changes() {
-        let mut cache = Cache::default();
+        let mut cache = EntityAnswerCache::default();
         keep(&mut cache, "a", 1);
         keep(&mut cache, "b", 1);
         change(&mut cache, "b");
@@ -260,7 +287,7 @@ mod tests {
 
     #[test]
     fn an_answer_that_may_be_older_than_a_change_is_not_kept() {
-        let mut cache = Cache::default();
+        let mut cache = EntityAnswerCache::default();
         let ticket = cache.begin(SHARD, question("a"), 0);
         change(&mut cache, "a");
         cache.end(SHARD, &question("a"), ticket, Some((0, &answer(1))));
@@ -281,7 +308,7 @@ mod tests {
 
     #[test]
     fn it_stays_within_its_bytes_and_forgets_what_is_not_asked_for() {
-        let mut cache = Cache::default();
+        let mut cache = EntityAnswerCache::default();
         for n in 0..200 {
             keep(&mut cache, &n.to_string(), 1_000_000);
             assert!(cache.young.bytes + cache.old.bytes <= CACHE_BYTES_MAX);
@@ -295,7 +322,7 @@ mod tests {
 
     #[test]
     fn unused_answers_age_out() {
-        let mut cache = Cache::default();
+        let mut cache = EntityAnswerCache::default();
         keep(&mut cache, "a", 9);
         keep(&mut cache, "b", 9);
         for count in [2, 1, 1] {
@@ -307,7 +334,8 @@ mod tests {
 
     #[test]
     fn a_lower_limit_replaces_the_default() {
-        let mut cache = Cache { bytes_max: Some(10_000), ..Cache::default() };
+        let mut cache =
+            EntityAnswerCache { bytes_max: Some(10_000), ..EntityAnswerCache::default() };
         for n in 0..100 {
             keep(&mut cache, &n.to_string(), 1_000);
             assert!((1_000..=10_000).contains(&cache.bytes()));
@@ -316,9 +344,9 @@ mod tests {
 
     #[test]
     fn concurrent_equal_queries_share_one_answer() {
-        let mut cache = Cache::default();
-        let wait = |cache: &mut Cache| match cache.get(SHARD, &question("a"), 0) {
-            Some(Found::Coming(answer)) => answer,
+        let mut cache = EntityAnswerCache::default();
+        let wait = |cache: &mut EntityAnswerCache| match cache.get(SHARD, &question("a"), 0) {
+            Some(QueryCacheLookup::Coming(answer)) => answer,
             found => panic!("{found:?}"),
         };
         let ticket = cache.begin(SHARD, question("a"), 0);

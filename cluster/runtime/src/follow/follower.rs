@@ -7,7 +7,7 @@ use std::time::Duration;
 use cluster::operator::Shards;
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
 use cluster::slots::ShardId;
-use cluster::stream::{Mark, PAGE_ITEMS_MAX, ReadStream, StreamId, StreamPage};
+use cluster::stream::{ChangeMark, PAGE_ITEMS_MAX, ReadStream, StreamId, StreamPage};
 use cluster::trace::{Cause, is_causes};
 use entity::registry::Outcome;
 use entity::{Address, Caller, Data, Key, Kind, Offset, Query, Release};
@@ -15,7 +15,7 @@ use futures::future::join_all;
 use tasks::Shared;
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use super::cache::{Cache, Found, Question, Ticket};
+use super::cache::{CacheFillTicket, CachedQueryKey, EntityAnswerCache, QueryCacheLookup};
 use super::message::{Frame, Watch};
 use super::readers::{Event, Urgency};
 use super::source::FollowedShard;
@@ -42,15 +42,15 @@ pub const READER_ITEMS_MAX: usize = 1_024;
 
 /// A node's subscriptions to shards. Clones share state.
 #[derive(Clone)]
-pub struct Follower(Arc<Inner>);
+pub struct Follower(Arc<FollowerInner>);
 
-struct Inner {
+struct FollowerInner {
     router: Router,
-    sources: Shared<BTreeMap<ShardId, Followed>>,
-    cache: Shared<Cache>,
+    sources: Shared<BTreeMap<ShardId, FollowerState>>,
+    cache: Shared<EntityAnswerCache>,
 }
 
-struct Followed {
+struct FollowerState {
     source: FollowedShard,
     /// Signals a new subscription.
     woken: Arc<Notify>,
@@ -59,34 +59,34 @@ struct Followed {
 }
 
 /// Result of a cache look-up.
-pub(crate) enum Kept {
+pub(crate) enum CachedQueryLookup {
     /// The cached answer.
     Answer(Answer),
     /// The same query is in flight for another caller. The channel closes if the answer may not be cached.
     Coming(oneshot::Receiver<Outcome>),
     /// A miss; the answer may be cached when it comes.
-    Asked(Asking),
+    Asked(PendingCacheFill),
     /// A miss that must not be cached: the shard is not trusted.
     Nothing,
 }
 
 /// A cache miss whose query is in flight. Callers with the same query wait for it.
-pub(crate) struct Asking {
+pub(crate) struct PendingCacheFill {
     follower: Follower,
     shard: ShardId,
-    question: Question,
-    ticket: Ticket,
+    question: CachedQueryKey,
+    ticket: CacheFillTicket,
     answer: Option<Answer>,
 }
 
-impl Asking {
+impl PendingCacheFill {
     /// Caches the answer, unless an invalidation was missed meanwhile.
     pub(crate) fn answered(mut self, answer: Answer) {
         self.answer = Some(answer);
     }
 }
 
-impl Drop for Asking {
+impl Drop for PendingCacheFill {
     /// If the caller was cancelled, the waiting callers send the query themselves.
     fn drop(&mut self) {
         let Self { follower, shard, question, ticket, answer } = self;
@@ -101,7 +101,7 @@ impl Drop for Asking {
 impl Follower {
     pub fn new(router: Router) -> Self {
         let (sources, cache) = (Shared::default(), Shared::default());
-        Self(Arc::new(Inner { router, sources, cache }))
+        Self(Arc::new(FollowerInner { router, sources, cache }))
     }
 
     /// Reads a stream from now on. The first event says where it begins; from there on every item comes
@@ -170,33 +170,39 @@ impl Follower {
     }
 
     /// Looks up a query in the cache. An answer is at most [`super::source::TRUST`] old.
-    pub(crate) fn kept(&self, shard: ShardId, request: &Request) -> Kept {
+    pub(crate) fn kept(&self, shard: ShardId, request: &Request) -> CachedQueryLookup {
         // Its changes may come from another shard by now.
         if self.0.router.roster().next_shard_for(&request.to).is_some() {
-            return Kept::Nothing;
+            return CachedQueryLookup::Nothing;
         }
         let now = self.0.router.peers().context().now();
         let trusted = self.with(shard, |source| source.trusted(now));
         let Some(session) = trusted.filter(|_| !probe::buggify!(Distrusted)) else {
             probe::sometimes!(KeptAnswerDistrusted);
-            return Kept::Nothing;
+            return CachedQueryLookup::Nothing;
         };
-        let question = Question::of(request);
+        let question = CachedQueryKey::of(request);
         self.0.cache.with(|cache| match cache.get(shard, &question, session) {
             Some(found) if !probe::buggify!(KeptForgotten) => match found {
-                Found::Here(outcome) => {
+                QueryCacheLookup::Here(outcome) => {
                     probe::sometimes!(CachedAnswerServed);
-                    Kept::Answer(Answer::Outcome(outcome))
+                    CachedQueryLookup::Answer(Answer::Outcome(outcome))
                 }
-                Found::Coming(answer) => {
+                QueryCacheLookup::Coming(answer) => {
                     probe::sometimes!(AnswerAwaited);
-                    Kept::Coming(answer)
+                    CachedQueryLookup::Coming(answer)
                 }
             },
             Some(_) | None => {
                 let ticket = cache.begin(shard, question.clone(), session);
                 let (follower, answer) = (self.clone(), None);
-                Kept::Asked(Asking { follower, shard, question, ticket, answer })
+                CachedQueryLookup::Asked(PendingCacheFill {
+                    follower,
+                    shard,
+                    question,
+                    ticket,
+                    answer,
+                })
             }
         })
     }
@@ -209,7 +215,7 @@ impl Follower {
     /// Evicts the answers that were not used since the previous call. Freeing them can take milliseconds.
     pub fn age_cache(&self) {
         // They are freed outside the lock.
-        drop(self.0.cache.with(Cache::age));
+        drop(self.0.cache.with(EntityAnswerCache::age));
     }
 
     /// Bytes in the read cache.
@@ -218,7 +224,7 @@ impl Follower {
     }
 
     /// Invalidates the cached answers of an entity.
-    pub(crate) fn forget(&self, shard: ShardId, changed: Mark) {
+    pub(crate) fn forget(&self, shard: ShardId, changed: ChangeMark) {
         self.0.cache.with(|cache| cache.forget(shard, &[changed]));
     }
 
@@ -250,7 +256,7 @@ impl Follower {
         let context = self.0.router.peers().context();
         let (result, is_new) = self.0.sources.with(|sources| {
             let is_new = !sources.contains_key(&shard);
-            let begin = || Followed {
+            let begin = || FollowerState {
                 source: FollowedShard::new(context.seed(), context.now()),
                 woken: Arc::new(Notify::new()),
                 is_resting: false,

@@ -29,7 +29,7 @@ pub(crate) enum Urgency {
 
 /// A stream that is followed.
 #[derive(Default)]
-pub(crate) struct Followed {
+pub(crate) struct FollowedStream {
     pub(super) is_confirmed: bool,
     pub(super) urgency: Urgency,
     /// The last offset delivered to the readers.
@@ -39,7 +39,7 @@ pub(crate) struct Followed {
     pub(super) readers: Vec<mpsc::Sender<Event>>,
 }
 
-impl Followed {
+impl FollowedStream {
     pub(super) fn is_urgent(&self) -> bool {
         self.urgency == Urgency::Always
             || self.urgency == Urgency::AfterFirstItem && self.last.0 > 0

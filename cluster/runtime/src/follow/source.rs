@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster::stream::{Mark, POSITIONS_MAX, StreamId, StreamPage};
+use cluster::stream::{ChangeMark, POSITIONS_MAX, StreamId, StreamPage};
 use entity::Offset;
 use tasks::Moment;
 use tokio::sync::mpsc;
 
 use super::message::{Frame, Item, Watch, Watched};
-use super::readers::{Event, Followed, Urgency};
+use super::readers::{Event, FollowedStream, Urgency};
 
 /// How long a shard's change notifications are trusted after a poll that found nothing missing.
 pub(crate) const TRUST: Duration = Duration::from_secs(1);
@@ -40,7 +40,7 @@ pub(crate) struct FollowedShard {
     /// When the subscription was last known to be complete, and whether readers were notified of the silence since.
     whole: Moment,
     is_silent: bool,
-    streams: BTreeMap<StreamId, Followed>,
+    streams: BTreeMap<StreamId, FollowedStream>,
     /// Whether a stream may still lack the leader's confirmation.
     has_new: bool,
     unfollow: BTreeSet<StreamId>,
@@ -93,7 +93,7 @@ impl FollowedShard {
     pub(crate) fn take_moved(
         &mut self,
         has_moved: impl Fn(&StreamId) -> bool,
-    ) -> Vec<(StreamId, Followed)> {
+    ) -> Vec<(StreamId, FollowedStream)> {
         if !self.has_new {
             return Vec::new();
         }
@@ -101,7 +101,7 @@ impl FollowedShard {
     }
 
     /// Takes over a stream that has moved to this shard. If it has new readers already, the old ones are disconnected.
-    pub(crate) fn adopt(&mut self, stream: StreamId, followed: Followed) {
+    pub(crate) fn adopt(&mut self, stream: StreamId, followed: FollowedStream) {
         self.unfollow.remove(&stream);
         self.streams.entry(stream).or_insert(followed);
         self.has_new = true;
@@ -203,7 +203,7 @@ impl FollowedShard {
     }
 
     /// Handles a frame. Returns the entities that have changed.
-    pub(crate) fn frame(&mut self, frame: Frame) -> Vec<Mark> {
+    pub(crate) fn frame(&mut self, frame: Frame) -> Vec<ChangeMark> {
         let mut changed = Vec::new();
         if frame.session != self.session || frame.number <= self.received {
             return changed;
@@ -218,7 +218,7 @@ impl FollowedShard {
         }
         while let Some(frame) = self.early.remove(&(self.received + 1)) {
             self.received += 1;
-            changed.extend(frame.changed.into_iter().map(Mark));
+            changed.extend(frame.changed.into_iter().map(ChangeMark));
             for Item { of, offset, item } in frame.published {
                 if let Some(followed) = self.streams.get_mut(&of) {
                     followed.push(offset, item.into());
@@ -257,7 +257,7 @@ impl FollowedShard {
 
     /// Whether neither the cache nor a reader needs frequent polls.
     pub(crate) fn may_rest(&self, now: Moment) -> bool {
-        now - self.wanted > IDLE_MAX && !self.streams.values().any(Followed::is_urgent)
+        now - self.wanted > IDLE_MAX && !self.streams.values().any(FollowedStream::is_urgent)
     }
 
     /// Whether the next poll is due at once.
@@ -270,7 +270,7 @@ impl FollowedShard {
 mod tests {
     use entity::Address;
     use probe::{Mutant, assert_kills};
-    use tasks::{Drift, NodeContext};
+    use tasks::{ClockDrift, NodeContext};
 
     use super::*;
 
@@ -293,7 +293,7 @@ mod tests {
         source.answered(order, context.now(), Some(Watched { sent, lasts }));
     }
 
-    fn frame(source: &mut FollowedShard, number: u64, offsets: &[u64]) -> Vec<Mark> {
+    fn frame(source: &mut FollowedShard, number: u64, offsets: &[u64]) -> Vec<ChangeMark> {
         let item =
             |it: &u64| Item { of: stream(), offset: Offset(*it), item: it.to_be_bytes().to_vec() };
         let published = offsets.iter().map(item).collect();
@@ -313,10 +313,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn readers_get_every_item_once_and_in_order() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (mut source, mut reader) = following(&context, 3);
         assert_eq!(frame(&mut source, 2, &[5]), [], "a frame is on its way");
-        assert_eq!(frame(&mut source, 1, &[4]), [Mark(1), Mark(2)]);
+        assert_eq!(frame(&mut source, 1, &[4]), [ChangeMark(1), ChangeMark(2)]);
         frame(&mut source, 2, &[5]);
         assert_eq!(got(&mut reader), ["begin 3", "4", "5"]);
         assert_eq!(source.missing(9), []);
@@ -324,7 +324,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn items_pushed_before_the_subscribe_reply_are_read_again() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (sender, mut reader) = mpsc::channel(16);
         let mut source = FollowedShard::new(7, context.now());
         source.read(&stream(), sender, Urgency::Always);
@@ -346,7 +346,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_lost_frame_ends_the_session_and_what_is_missing_is_read() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (mut source, mut reader) = following(&context, 3);
         let before = source.trusted(context.now());
         assert!(before.is_some());
@@ -368,7 +368,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_leader_that_does_not_know_the_session_ends_it() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (mut source, _reader) = following(&context, 3);
         let order = source.order();
         source.answered(order.clone(), context.now(), None);
@@ -383,7 +383,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn trust_ends_without_answers() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (mut source, _reader) = following(&context, 3);
         context.sleep(TRUST).await;
         assert!(source.trusted(context.now()).is_none());
@@ -391,7 +391,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn readers_learn_of_a_silence_once() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (mut source, mut reader) = following(&context, 3);
         context.sleep(SILENCE.mul_f32(0.99)).await;
         source.listen(context.now());
@@ -412,7 +412,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn readers_that_do_not_keep_up_see_the_end() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (mut source, mut slow) = following(&context, 0);
         let (sender, quick) = mpsc::channel(64);
         source.read(&stream(), sender, Urgency::Always);
@@ -429,7 +429,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_shard_rests_until_a_stream_of_changes_has_an_item() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (sender, _reader) = mpsc::channel(16);
         let mut source = FollowedShard::new(7, context.now());
         source.read(&stream(), sender, Urgency::AfterFirstItem);

@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::meta::backups::RestoreStage;
-use cluster::meta::homes::{GroupCount, Home, Migrate, Migration, MigrationStep};
+use cluster::meta::homes::{GroupCount, Migrate, Migration, MigrationStep, ShardGroupPlacement};
 use cluster::operator::MeasureSlot;
 use cluster::sharing::GroupId;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use tasks::Moment;
 
-use super::size::Size;
+use super::size::ShardSizeCounter;
 use crate::calls::ask_directly;
-use crate::host::Parts;
+use crate::host::HostParts;
 use crate::meta;
 use crate::wire::{Message, Reply};
 
@@ -31,30 +31,30 @@ const ROOM_FACTOR: u64 = 2;
 /// A shard that did not fit is counted anew after this time, since it may have shrunk.
 const COUNT_KEPT: Duration = Duration::from_mins(10);
 
-pub(crate) struct Planner<'a> {
-    parts: &'a Parts,
+pub(crate) struct MigrationPlanner<'a> {
+    parts: &'a HostParts,
     pause: Duration,
     /// No migration begins before this.
     retry_at: Moment,
     /// The slots that are being counted, and when the count began or last used a whole turn.
-    counted: Option<(Range<u16>, Moment, Size)>,
+    counted: Option<(Range<u16>, Moment, ShardSizeCounter)>,
 }
 
 /// The disk of a node, in bytes.
-struct Space {
+struct NodeDiskSpace {
     used: u64,
     /// Free space above the reserve.
     room: u64,
 }
 
-impl<'a> Planner<'a> {
-    pub(crate) fn new(parts: &'a Parts) -> Self {
+impl<'a> MigrationPlanner<'a> {
+    pub(crate) fn new(parts: &'a HostParts) -> Self {
         Self { parts, pause: RETRY_PAUSE, retry_at: parts.begun, counted: None }
     }
 
     /// Releases a former group that was kept long enough, or aborts a copy whose target is full or lost. Returns whether
     /// it has done either.
-    pub(crate) async fn tidy(&mut self, roster: &Roster, gone: &BTreeSet<NodeId>) -> bool {
+    pub(crate) async fn tidy(&mut self, roster: &ClusterMetadata, gone: &BTreeSet<NodeId>) -> bool {
         let (now, kept) = (self.parts.clock.now(), probe::knob!(FormerKept, FORMER_KEPT));
         for (&shard, home) in &roster.homes {
             // The clock that set this time may have been ahead.
@@ -82,7 +82,7 @@ impl<'a> Planner<'a> {
     /// The next migration, if one is due, and its target has as many replicas as the shard, all on nodes that answer.
     pub(crate) fn due(
         &self,
-        roster: &Roster,
+        roster: &ClusterMetadata,
         gone: &BTreeSet<NodeId>,
         is_reachable: impl Fn(NodeId) -> bool,
     ) -> Option<Migrate> {
@@ -102,7 +102,7 @@ impl<'a> Planner<'a> {
         if nodes.is_empty() {
             let (mut after, migration) =
                 (roster.clone(), Migration { to, founders: Vec::new(), is_sealing: false });
-            after.homes.insert(shard, Home { migration: Some(migration), ..home });
+            after.homes.insert(shard, ShardGroupPlacement { migration: Some(migration), ..home });
             nodes = after.group_placement(gone).remove(&to)?;
         }
         let is_safe =
@@ -145,7 +145,8 @@ impl<'a> Planner<'a> {
         }
         let slots = known.directory()?.range(shard);
         let counted = counted.filter(|(of, at, _)| *of == slots && now - *at < COUNT_KEPT);
-        let (_, at, mut size) = counted.unwrap_or_else(|| (slots.clone(), now, Size::default()));
+        let (_, at, mut size) =
+            counted.unwrap_or_else(|| (slots.clone(), now, ShardSizeCounter::default()));
         let measure = |page: MeasureSlot| async move { ask_directly(router, &shard, &page).await };
         let fits = size.fits(router.peers().context(), slots.clone(), bytes_max, measure).await;
         self.counted = match fits {
@@ -162,8 +163,8 @@ impl<'a> Planner<'a> {
     }
 
     /// The disk of each node, if it answers. All count as having this node's reserve.
-    async fn spaces(&self, nodes: &[NodeId]) -> Vec<Option<Space>> {
-        let (Parts { router, disk, .. }, mut spaces) = (self.parts, Vec::new());
+    async fn spaces(&self, nodes: &[NodeId]) -> Vec<Option<NodeDiskSpace>> {
+        let (HostParts { router, disk, .. }, mut spaces) = (self.parts, Vec::new());
         let room = |is_full, free_bytes: u64| match (is_full, free_bytes) {
             (true, _) => 0,
             // Its disk is not measured.
@@ -172,12 +173,15 @@ impl<'a> Planner<'a> {
         };
         for node in nodes {
             spaces.push(if *node == router.peers().me() {
-                Some(Space {
+                Some(NodeDiskSpace {
                     used: disk.used_bytes(),
                     room: room(disk.is_full(), disk.free_bytes()),
                 })
             } else if let Some(Reply::Report(it)) = router.ask_node(*node, Message::Report).await {
-                Some(Space { used: it.used_bytes, room: room(it.is_storage_full, it.free_bytes) })
+                Some(NodeDiskSpace {
+                    used: it.used_bytes,
+                    room: room(it.is_storage_full, it.free_bytes),
+                })
             } else {
                 None
             });
@@ -195,6 +199,6 @@ impl<'a> Planner<'a> {
     }
 }
 
-fn nodes(roster: &Roster, group: GroupId) -> Vec<NodeId> {
+fn nodes(roster: &ClusterMetadata, group: GroupId) -> Vec<NodeId> {
     roster.group_members(group).iter().map(|it| NodeId(it.node)).collect()
 }

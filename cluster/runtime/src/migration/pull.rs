@@ -9,13 +9,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::limits::SPLIT_STEP_BYTES;
 use cluster::record::{Record, Write};
-use cluster::sharing::{GroupId, Progress, is_shared};
+use cluster::sharing::{GroupId, ShardCopyProgress, is_shared};
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::{Data, Release, data};
 use raft::export::ShardReplica;
 
-use crate::host::Parts;
+use crate::host::HostParts;
 
 pub(crate) const SERVICE: &str = "shards.pull";
 
@@ -37,7 +37,7 @@ pub(super) struct Pull {
     pub(super) group: GroupId,
     pub(super) shard: ShardId,
     pub(super) epoch: u32,
-    pub(super) progress: Progress,
+    pub(super) progress: ShardCopyProgress,
 }
 
 /// The answer of a replica.
@@ -46,7 +46,7 @@ pub(super) enum Pulled {
     Next {
         /// A sealed record with the writes to apply, and the activation and time that the shard has there.
         record: Vec<u8>,
-        progress: Progress,
+        progress: ShardCopyProgress,
         /// Whether the replica has more records.
         is_behind: bool,
     },
@@ -56,7 +56,7 @@ pub(super) enum Pulled {
 
 impl Pull {
     /// None if the node cannot answer now.
-    pub(super) async fn from(&self, parts: &Parts, node: NodeId) -> Option<Pulled> {
+    pub(super) async fn from(&self, parts: &HostParts, node: NodeId) -> Option<Pulled> {
         let answer =
             parts.rpc.call(node, SERVICE, self.encoded(Release::NEWEST), CALL_TIMEOUT).await;
         Pulled::decode(&answer.ok()?).ok()
@@ -64,7 +64,7 @@ impl Pull {
 }
 
 /// Answers pulls, for as long as the node runs.
-pub(crate) async fn serve(parts: &Parts) {
+pub(crate) async fn serve(parts: &HostParts) {
     let answer = async |body: Bytes| {
         let Pull { group, shard, epoch, progress } = Pull::decode(&body).ok()?;
         let replica = ShardReplica { group: parts.router.group(group)?, shard, epoch };
@@ -78,7 +78,10 @@ pub(crate) async fn serve(parts: &Parts) {
     parts.rpc.serve(SERVICE, async |body| answer(body).await.unwrap_or_default()).await;
 }
 
-fn read(replica: &ShardReplica, Progress { read, mut next }: Progress) -> io::Result<Pulled> {
+fn read(
+    replica: &ShardReplica,
+    ShardCopyProgress { read, mut next }: ShardCopyProgress,
+) -> io::Result<Pulled> {
     let now = replica.position()?;
     let (mut end, mut writes, mut bytes) = (read.unwrap_or(now), Vec::new(), 0);
     // Most of a shared log may be of other shards.
@@ -109,5 +112,5 @@ fn read(replica: &ShardReplica, Progress { read, mut next }: Progress) -> io::Re
         Ok(())
     })?;
     let record = Record { fence, time: end.time, writes }.encode();
-    Ok(Pulled::Next { record, progress: Progress { read: Some(end), next }, is_behind })
+    Ok(Pulled::Next { record, progress: ShardCopyProgress { read: Some(end), next }, is_behind })
 }

@@ -12,12 +12,12 @@ const TURN: Duration = Duration::from_millis(250);
 
 /// The rows that were counted so far.
 #[derive(Default)]
-pub(super) struct Size {
+pub(super) struct ShardSizeCounter {
     next: Vec<u8>,
     bytes: u64,
 }
 
-impl Size {
+impl ShardSizeCounter {
     /// Counts on, and returns whether the rows of some slots are known to have at most `bytes_max`. None if that
     /// takes another turn.
     pub(super) async fn fits<F: Future<Output = Option<Measured>>>(
@@ -44,13 +44,13 @@ impl Size {
 
 #[cfg(test)]
 mod tests {
-    use tasks::Drift;
+    use tasks::ClockDrift;
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn a_huge_entity_counts_in_full_and_no_turn_is_long() {
-        let context = &NodeContext::new(1, Drift::default());
+        let context = &NodeContext::new(1, ClockDrift::default());
         // Each slot has one byte, but slot 90 has a hundred pages of 1,000.
         let measure = |MeasureSlot { from, end }| async move {
             context.sleep(TURN / 10).await;
@@ -60,7 +60,7 @@ mod tests {
             Some(Measured { slot: (slot < end).then_some(slot), bytes, next })
         };
         for (bytes_max, expected) in [(100_089, true), (100_088, false)] {
-            let (mut size, mut fits) = (Size::default(), None);
+            let (mut size, mut fits) = (ShardSizeCounter::default(), None);
             while fits.is_none() {
                 let began = context.now();
                 fits = size.fits(context, 10..100, bytes_max, measure).await;

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use cluster::backup::Position;
 use cluster::limits::{SPLIT_BYTES_PER_SECOND, SPLIT_STEP_BYTES};
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::meta::homes::{Migrate, MigrationStep};
 use cluster::record::{Fence, Record, Write};
-use cluster::sharing::{GroupId, Progress, ROWS_END, Residence, Stage, epoch_and_index};
+use cluster::sharing::{
+    GroupId, ROWS_END, Residence, ResidenceStage, ShardCopyProgress, epoch_and_index,
+};
 use cluster::storage;
 use cluster::transport::NodeId;
 use engine::{Pressure, Row};
@@ -26,22 +28,22 @@ const PAUSE: Duration = Duration::from_millis(1);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// A claim of a shard, to write without an executor.
-struct Claim<'a> {
+struct MigrationClaim<'a> {
     tenant: &'a Tenant,
     ledger: OpenLedger,
     fence: Fence,
     time: Time,
     /// The residence as it was found.
     epoch: u32,
-    stage: Stage,
+    stage: ResidenceStage,
 }
 
 impl Tenant {
     /// Seals the shard's residence of an epoch in this group.
     pub(crate) async fn seal(&self, epoch: u32) -> Option<()> {
         let mut claim = self.claim(0).await?;
-        if claim.epoch == epoch && claim.stage == Stage::Serving {
-            claim.write(Vec::new(), epoch, Stage::Sealed).await?;
+        if claim.epoch == epoch && claim.stage == ResidenceStage::Serving {
+            claim.write(Vec::new(), epoch, ResidenceStage::Sealed).await?;
         }
         Some(())
     }
@@ -57,9 +59,13 @@ impl Tenant {
         }
         let mut claim = self.claim(0).await?;
         let stage = match claim.stage {
-            Stage::Filling(_) => Stage::Filling(Progress::default()),
-            Stage::Sealed | Stage::Cleared if claim.epoch < epoch => Stage::Cleared,
-            Stage::Serving | Stage::Sealed | Stage::Cleared => return Some(()),
+            ResidenceStage::Filling(_) => ResidenceStage::Filling(ShardCopyProgress::default()),
+            ResidenceStage::Sealed | ResidenceStage::Cleared if claim.epoch < epoch => {
+                ResidenceStage::Cleared
+            }
+            ResidenceStage::Serving | ResidenceStage::Sealed | ResidenceStage::Cleared => {
+                return Some(());
+            }
         };
         claim.remove_rows(claim.epoch, stage).await
     }
@@ -73,7 +79,7 @@ impl Tenant {
     }
 
     /// Whether the shard is sealed for this group. That cannot be aborted.
-    fn is_sealing(&self, roster: &Roster, epoch: u32) -> bool {
+    fn is_sealing(&self, roster: &ClusterMetadata, epoch: u32) -> bool {
         let home = roster.home(self.shard);
         home.epoch + 1 == epoch
             && home.migration.is_some_and(|it| it.is_sealing && it.to == self.group.id())
@@ -83,14 +89,17 @@ impl Tenant {
     pub(crate) async fn fill(&self, source: GroupId, epoch: u32) -> Option<()> {
         let mut claim = self.claim(0).await?;
         let progress = match &claim.stage {
-            _ if claim.epoch < epoch => Some(Progress::default()),
-            Stage::Filling(progress) if claim.epoch == epoch => Some(progress.clone()),
-            Stage::Filling(_) | Stage::Serving | Stage::Sealed | Stage::Cleared => None,
+            _ if claim.epoch < epoch => Some(ShardCopyProgress::default()),
+            ResidenceStage::Filling(progress) if claim.epoch == epoch => Some(progress.clone()),
+            ResidenceStage::Filling(_)
+            | ResidenceStage::Serving
+            | ResidenceStage::Sealed
+            | ResidenceStage::Cleared => None,
         };
         if let Some(progress) = progress {
             probe::sometimes!(MigrationResumed, progress.read.is_some());
             if progress.read.is_none() {
-                claim.remove_rows(epoch, Stage::Filling(progress.clone())).await?;
+                claim.remove_rows(epoch, ResidenceStage::Filling(progress.clone())).await?;
             }
             let pull = Pull { group: source, shard: self.shard, epoch: epoch - 1, progress };
             let (fence, time) = self.copy(&mut claim, pull).await?;
@@ -99,7 +108,7 @@ impl Tenant {
             // Activations and times go on rising.
             let mut claim = self.claim(fence.activation).await?;
             claim.time = claim.time.max(time);
-            claim.write(Vec::new(), epoch, Stage::Serving).await?;
+            claim.write(Vec::new(), epoch, ResidenceStage::Serving).await?;
             probe::sometimes!(ShardMigrated);
             tracing::info!(shard = self.shard.0, group = self.group.id(), "shard migrated");
         }
@@ -107,7 +116,7 @@ impl Tenant {
     }
 
     /// Copies until the source is sealed, and asks for that once little is left. Returns the last fence and time there.
-    async fn copy(&self, claim: &mut Claim<'_>, mut pull: Pull) -> Option<(Fence, Time)> {
+    async fn copy(&self, claim: &mut MigrationClaim<'_>, mut pull: Pull) -> Option<(Fence, Time)> {
         let (epoch, mut futile, mut purged) = (pull.epoch + 1, 0, 0);
         let mut is_sealing = self.is_sealing(&self.parts.router.roster(), epoch);
         for turn in 0_usize.. {
@@ -119,7 +128,9 @@ impl Tenant {
                     let record = Record::decode(&record.into()).ok()?;
                     let (has_rows, bytes) = (progress.next == ROWS_END, record.bytes());
                     if bytes > 0 {
-                        claim.write(record.writes, epoch, Stage::Filling(progress.clone())).await?;
+                        claim
+                            .write(record.writes, epoch, ResidenceStage::Filling(progress.clone()))
+                            .await?;
                     }
                     let is_sealed = epoch_and_index(progress.read?.index).0 == epoch;
                     if has_rows && is_sealed {
@@ -151,7 +162,9 @@ impl Tenant {
             shard = self.shard.0,
             "the log of a migrating shard was purged; copying it again"
         );
-        claim.write(Vec::new(), epoch, Stage::Filling(Progress::default())).await?;
+        claim
+            .write(Vec::new(), epoch, ResidenceStage::Filling(ShardCopyProgress::default()))
+            .await?;
         None
     }
 
@@ -178,18 +191,19 @@ impl Tenant {
         Some(())
     }
 
-    async fn claim(&self, above: u64) -> Option<Claim<'_>> {
+    async fn claim(&self, above: u64) -> Option<MigrationClaim<'_>> {
         let mut ledger = self.ledgers.open(self.shard, above);
         let (fence, time) = ledger.claim().await?;
         let residence = self.group.rows(self.shard).residence().ok()?;
-        let (epoch, stage) = residence.map_or((0, Stage::Serving), |it| (it.epoch, it.stage));
-        Some(Claim { tenant: self, ledger, fence, time, epoch, stage })
+        let (epoch, stage) =
+            residence.map_or((0, ResidenceStage::Serving), |it| (it.epoch, it.stage));
+        Some(MigrationClaim { tenant: self, ledger, fence, time, epoch, stage })
     }
 }
 
-impl Claim<'_> {
+impl MigrationClaim<'_> {
     /// Commits writes, and with the last of them a residence.
-    async fn write(&mut self, writes: Vec<Write>, epoch: u32, stage: Stage) -> Option<()> {
+    async fn write(&mut self, writes: Vec<Write>, epoch: u32, stage: ResidenceStage) -> Option<()> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         for write in writes {
             if bytes > 0 && bytes + write.bytes() > EFFECTS_BYTES_MAX {
@@ -213,7 +227,7 @@ impl Claim<'_> {
     }
 
     /// Writes a residence, and then removes all rows.
-    async fn remove_rows(&mut self, epoch: u32, stage: Stage) -> Option<()> {
+    async fn remove_rows(&mut self, epoch: u32, stage: ResidenceStage) -> Option<()> {
         self.write(Vec::new(), epoch, stage).await?;
         let (tenant, mut next) = (self.tenant, Vec::new());
         loop {

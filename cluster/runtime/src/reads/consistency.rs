@@ -31,17 +31,17 @@ pub struct SessionStamp {
 
 /// The reads of one request, whichever code makes them. Clones share state.
 #[derive(Clone)]
-pub struct Reads(Arc<Inner>);
+pub struct Reads(Arc<ReadsInner>);
 
-struct Inner {
+struct ReadsInner {
     consistency: Consistency,
     life: u64,
     begun: Moment,
-    seen: Shared<Seen>,
+    seen: Shared<ObservedReads>,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Seen {
+pub(super) struct ObservedReads {
     /// All that the session has seen had committed by then.
     pub(super) until: Moment,
     /// The age of the oldest answer.
@@ -61,8 +61,8 @@ impl Reads {
             Consistency::Session(Some(_)) => node.router().peers().context().now(),
             Consistency::Session(None) | Consistency::Eventual(_) => begun,
         };
-        let seen = Shared::new(Seen { until, age: Duration::ZERO, uses_replicas: false });
-        Self(Arc::new(Inner { consistency, life, begun, seen }))
+        let seen = Shared::new(ObservedReads { until, age: Duration::ZERO, uses_replicas: false });
+        Self(Arc::new(ReadsInner { consistency, life, begun, seen }))
     }
 
     /// Runs `work` with this request's consistency.
@@ -105,7 +105,7 @@ impl Reads {
         self.0.consistency
     }
 
-    pub(super) fn seen(&self) -> Seen {
+    pub(super) fn seen(&self) -> ObservedReads {
         self.0.seen.with(|it| *it)
     }
 }

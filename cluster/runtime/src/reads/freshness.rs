@@ -24,18 +24,18 @@ const ANSWERS_MAX: usize = 64;
 
 /// Polls leaders for the time of their last record, to bound the staleness of replicas. Clones share state.
 #[derive(Clone, Default)]
-pub(super) struct Freshness(Arc<Shared<BTreeMap<ShardId, Polled>>>);
+pub(super) struct Freshness(Arc<Shared<BTreeMap<ShardId, ShardFreshness>>>);
 
-pub(super) struct Polled {
+pub(super) struct ShardFreshness {
     /// Oldest first, each of another record.
-    answers: VecDeque<Answered>,
+    answers: VecDeque<FreshnessSample>,
     /// Whether the last poll was unanswered.
     pub(super) is_leaderless: bool,
     read_at: Moment,
 }
 
 #[derive(Clone, Copy)]
-struct Answered {
+struct FreshnessSample {
     /// Time of the last record.
     time: Time,
     /// When the first answer with this time came: the record had committed by then.
@@ -50,13 +50,13 @@ impl Freshness {
         &self,
         router: &Router,
         shard: ShardId,
-        look: impl FnOnce(&Polled) -> R,
+        look: impl FnOnce(&ShardFreshness) -> R,
     ) -> R {
         let context = router.peers().context();
         let read_at = context.now();
         let (found, is_new) = self.0.with(|all| {
             let is_new = !all.contains_key(&shard);
-            let new = Polled { answers: VecDeque::new(), is_leaderless: false, read_at };
+            let new = ShardFreshness { answers: VecDeque::new(), is_leaderless: false, read_at };
             let polled = all.entry(shard).or_insert(new);
             polled.read_at = read_at;
             (look(polled), is_new)
@@ -69,7 +69,8 @@ impl Freshness {
 
     /// Whether a shard has had no record since the one of this time. Asks its leader, unless its last answer says otherwise.
     pub(super) async fn is_last_record(&self, router: &Router, shard: ShardId, time: Time) -> bool {
-        let is_quiet = |it: &Polled| it.answers.back().is_some_and(|last| last.time == time);
+        let is_quiet =
+            |it: &ShardFreshness| it.answers.back().is_some_and(|last| last.time == time);
         let asking = Reads::outside(ask_directly(router, &shard, &ReadState {}));
         self.of(router, shard, is_quiet) && asking.await.is_some_and(|it| it.time == time)
     }
@@ -82,7 +83,7 @@ impl Freshness {
             let known = context.now();
             let is_idle = self.0.with(|all| {
                 let polled = all.get_mut(&shard).expect("only this task removes it");
-                polled.note(state.map(|it| Answered { time: it.time, known, asked }));
+                polled.note(state.map(|it| FreshnessSample { time: it.time, known, asked }));
                 known - polled.read_at > IDLE_MAX && all.remove(&shard).is_some()
             });
             if is_idle {
@@ -93,8 +94,8 @@ impl Freshness {
     }
 }
 
-impl Polled {
-    fn note(&mut self, answer: Option<Answered>) {
+impl ShardFreshness {
+    fn note(&mut self, answer: Option<FreshnessSample>) {
         self.is_leaderless = answer.is_none();
         let Some(answer) = answer else { return };
         match self.answers.back_mut() {
@@ -108,7 +109,7 @@ impl Polled {
 
     /// A moment before which every commit is in a replica whose last record has this time.
     pub(super) fn complete_until(&self, time: Time) -> Option<Moment> {
-        let is_applied = |it: &&Answered| it.time <= time || probe::mutant!(AgeUnderstated);
+        let is_applied = |it: &&FreshnessSample| it.time <= time || probe::mutant!(AgeUnderstated);
         self.answers.iter().rfind(is_applied).map(|it| it.asked)
     }
 

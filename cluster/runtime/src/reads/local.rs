@@ -13,7 +13,7 @@ use tasks::{Moment, Shared};
 use tokio::time::timeout;
 
 use super::replicas;
-use crate::host::Parts;
+use crate::host::HostParts;
 
 /// Longest wait for the local replica, beyond the round trips.
 const TIMEOUT: Duration = Duration::from_millis(100);
@@ -26,7 +26,7 @@ const QUERIES_MAX: usize = 128;
 
 /// Until when the member of each group is not read, because it was late.
 #[derive(Default)]
-pub(crate) struct Lagging(Shared<BTreeMap<GroupId, Moment>>);
+pub(crate) struct LaggingMembers(Shared<BTreeMap<GroupId, Moment>>);
 
 /// A member that has caught up with its group during an operation.
 ///
@@ -44,7 +44,7 @@ impl CaughtUp {
     /// Answers queries to shards that are all in one group on this node. None if their leaders have to.
     pub(crate) async fn ask(
         &self,
-        parts: &Parts,
+        parts: &HostParts,
         asked: &[(ShardId, &[Request])],
     ) -> Option<Vec<Vec<Answer>>> {
         let (known, roster) = (self.0.with(Option::take), parts.router.roster());
@@ -66,7 +66,8 @@ impl CaughtUp {
         if !pays || !is_open || id == META.0 || !asked.iter().all(is_here) {
             return None;
         }
-        let (context, Lagging(lagging)) = (parts.router.peers().context(), &parts.replica_reader.1);
+        let (context, LaggingMembers(lagging)) =
+            (parts.router.peers().context(), &parts.replica_reader.1);
         if lagging.with(|it| it.get(&id).is_some_and(|until| context.now() < *until)) {
             return None;
         }
@@ -79,7 +80,7 @@ impl CaughtUp {
 
     async fn read(
         &self,
-        parts: &Parts,
+        parts: &HostParts,
         id: GroupId,
         known: Option<(Group, Time)>,
         asked: &[(ShardId, &[Request])],

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::executor::{Monitor, Replica};
+use cluster::executor::{Monitor, ReplicaSnapshot};
 use cluster::request::{Answer, Failure, Request};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
@@ -14,10 +14,9 @@ use tasks::{Moment, Stopwatch};
 
 use super::consistency::{Consistency, Reads};
 use super::freshness::Freshness;
-use super::local::Lagging;
-use super::slow::RUN_MAX;
-use super::slow::SlowQueries;
-use crate::host::Parts;
+use super::local::LaggingMembers;
+use super::slow::{RUN_MAX, SlowQueries};
+use crate::host::HostParts;
 use crate::wire::{Message, Reply};
 
 const SERVICE: &str = "replicas.read";
@@ -34,10 +33,10 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves the reads of this node from replicas where it can.
 #[derive(Default)]
-pub(crate) struct ReplicaReader(Freshness, pub(super) Lagging, pub(super) SlowQueries);
+pub(crate) struct ReplicaReader(Freshness, pub(super) LaggingMembers, pub(super) SlowQueries);
 
 /// What a replica has answered.
-pub(super) struct Found {
+pub(super) struct ReplicaReadResult {
     pub(super) answers: Vec<Answer>,
     /// Time of its last record.
     time: Time,
@@ -47,7 +46,7 @@ impl ReplicaReader {
     /// Asks entities of one shard, as consistently as `reads` demands.
     pub(crate) async fn ask(
         &self,
-        parts: &Parts,
+        parts: &HostParts,
         reads: &Reads,
         (shard, requests): (ShardId, Vec<Request>),
         deadline: Moment,
@@ -67,7 +66,7 @@ impl ReplicaReader {
             let is_recent = |it: &Moment| began - *it <= age_max.min(FRESH_AGE_MAX);
             complete(time).filter(is_recent) > after
         };
-        let take = |Found { answers, time }, age| {
+        let take = |ReplicaReadResult { answers, time }, age| {
             probe::sometimes!(ReplicaAnswered);
             let committed = self.0.of(router, shard, |it| it.committed_by(time));
             let committed = committed.unwrap_or(context.now());
@@ -110,7 +109,11 @@ impl ReplicaReader {
     }
 }
 
-async fn ask_nearest(parts: &Parts, shard: ShardId, requests: &[Request]) -> Option<Found> {
+async fn ask_nearest(
+    parts: &HostParts,
+    shard: ShardId,
+    requests: &[Request],
+) -> Option<ReplicaReadResult> {
     let (router, me) = (&parts.router, parts.router.peers().me());
     let nodes = router.roster().members(shard).into_iter().map(|it| NodeId(it.node));
     let up = nodes.filter(|it| !parts.health.detector.is_down(*it));
@@ -121,11 +124,11 @@ async fn ask_nearest(parts: &Parts, shard: ShardId, requests: &[Request]) -> Opt
     let body = Message::Requests(shard, requests.to_vec(), None).encode();
     let reply = parts.rpc.call(node, SERVICE, body, REPLICA_TIMEOUT).await.ok()?;
     let Ok(Reply::Answers(answers, time)) = Reply::decode(&reply) else { return None };
-    (answers.len() == requests.len()).then_some(Found { answers, time })
+    (answers.len() == requests.len()).then_some(ReplicaReadResult { answers, time })
 }
 
 /// Answers the queries of other nodes to the replicas of this one.
-pub(crate) async fn serve(parts: &Parts) {
+pub(crate) async fn serve(parts: &HostParts) {
     let answer = async |body: Bytes| {
         let found = match Message::decode(&body) {
             Ok(Message::Requests(shard, requests, _)) => read(parts, shard, &requests).await,
@@ -140,17 +143,21 @@ pub(crate) async fn serve(parts: &Parts) {
 }
 
 /// Queries the replica on this node. None if one of the queries needs the leader.
-async fn read(parts: &Parts, shard: ShardId, requests: &[Request]) -> Option<Found> {
+async fn read(
+    parts: &HostParts,
+    shard: ShardId,
+    requests: &[Request],
+) -> Option<ReplicaReadResult> {
     read_group(parts, &parts.router.hosted(shard)?.group?, (shard, requests), None).await
 }
 
 /// Asks the rows that a member has of a shard, if the shard runs in its group. A strong read brings the time of the leader.
 pub(super) async fn read_group(
-    parts: &Parts,
+    parts: &HostParts,
     group: &Group,
     (shard, requests): (ShardId, &[Request]),
     leader_time: Option<Time>,
-) -> Option<Found> {
+) -> Option<ReplicaReadResult> {
     let (roster, monitor) = (parts.router.roster(), parts.monitor.as_deref());
     // The rows may not have the quarantine yet.
     let faults = monitor.map_or_default(Monitor::faults);
@@ -171,7 +178,7 @@ pub(super) async fn read_group(
             let took = context.now() - began;
             took > RUN_MAX && stopwatch.own_time(took) > RUN_MAX
         };
-        let replica = Replica {
+        let replica = ReplicaSnapshot {
             shard,
             rows: &group.rows(shard),
             directory: &directory,
@@ -187,7 +194,7 @@ pub(super) async fn read_group(
             parts.replica_reader.2.note(request, began, stopwatch.own_time(context.now() - began));
             outcome.map(Answer::Outcome)
         });
-        Some(Found { answers: answers.collect::<Option<_>>()?, time })
+        Some(ReplicaReadResult { answers: answers.collect::<Option<_>>()?, time })
     };
     group.read_applied(ask).await?
 }

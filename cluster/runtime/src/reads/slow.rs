@@ -40,13 +40,14 @@ impl SlowQueries {
 mod tests {
     use cluster::request::Verb;
     use entity::{Address, Caller};
-    use tasks::{Drift, NodeContext};
+    use tasks::{ClockDrift, NodeContext};
 
     use super::*;
 
     #[tokio::test]
     async fn only_the_slow_query_goes_to_the_leader_and_only_for_a_while() {
-        let (slow, now) = (SlowQueries::default(), NodeContext::new(1, Drift::default()).now());
+        let (slow, now) =
+            (SlowQueries::default(), NodeContext::new(1, ClockDrift::default()).now());
         let queries = [1, 2].map(|tag| {
             let (key, body, trace) = Default::default();
             let to = Address { kind: 7, key };

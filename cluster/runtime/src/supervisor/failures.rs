@@ -32,7 +32,7 @@ pub(super) struct Failures(VecDeque<Moment>);
 
 /// Failures of the children of a supervisor. Clones share state.
 #[derive(Clone, Default)]
-pub(super) struct Record {
+pub(super) struct FailureRecord {
     /// Of the whole tree, by the first word of a name.
     restarts: Arc<Shared<BTreeMap<String, u64>>>,
     /// The last failure of each child that keeps failing.
@@ -45,7 +45,7 @@ impl Failures {
     }
 }
 
-impl Record {
+impl FailureRecord {
     /// The record of a supervisor below this one.
     pub(super) fn of_branch(&self) -> Self {
         Self { restarts: Arc::clone(&self.restarts), failing: Arc::default() }

@@ -14,45 +14,45 @@ use tasks::{NodeContext, Shared};
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
-use super::failures::{Failures, Record, caught};
+use super::failures::{FailureRecord, Failures, caught};
 
 /// Creates the future of a restartable task.
-type Work = Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
+type RestartableTask = Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Tasks of one kind.
 pub(super) struct Group {
     name: &'static str,
     context: NodeContext,
-    record: Record,
-    tasks: Shared<Tasks>,
+    record: FailureRecord,
+    tasks: Shared<TaskGroupState>,
     panicked: Notify,
 }
 
 #[derive(Default)]
-struct Tasks {
+struct TaskGroupState {
     numbers: u64,
     /// A task has no handle while it is being spawned.
     running: BTreeMap<u64, Option<AbortHandle>>,
     /// Panics that the actor has not seen yet, at most one for each task.
-    panics: Vec<(String, Option<Restart>)>,
+    panics: Vec<(String, Option<TaskRestart>)>,
 }
 
-struct Restart {
-    work: Work,
+struct TaskRestart {
+    work: RestartableTask,
     failures: Failures,
 }
 
 /// A task belongs to its group until this is dropped.
-struct Member {
+struct TaskGroupMember {
     group: Arc<Group>,
     number: u64,
 }
 
 /// Ends the tasks of a group when its actor ends.
-struct Owner(Arc<Group>);
+struct TaskGroupGuard(Arc<Group>);
 
 impl Group {
-    pub(super) fn new(name: &'static str, context: NodeContext, record: Record) -> Self {
+    pub(super) fn new(name: &'static str, context: NodeContext, record: FailureRecord) -> Self {
         Self { name, context, record, tasks: Shared::default(), panicked: Notify::new() }
     }
 
@@ -65,13 +65,13 @@ impl Group {
     }
 
     /// Starts a task that is restarted after a panic.
-    pub(super) fn keep(self: Arc<Self>, work: Work) {
-        self.start(work(), Some(Restart { work, failures: Failures::default() }));
+    pub(super) fn keep(self: Arc<Self>, work: RestartableTask) {
+        self.start(work(), Some(TaskRestart { work, failures: Failures::default() }));
     }
 
     /// The work of the group's actor. It never ends.
     pub(super) async fn watch(self: Arc<Self>) -> Result<(), String> {
-        let _owner = Owner(Arc::clone(&self));
+        let _owner = TaskGroupGuard(Arc::clone(&self));
         loop {
             self.panicked.notified().await;
             for (failure, restart) in self.tasks.with(|it| take(&mut it.panics)) {
@@ -86,12 +86,12 @@ impl Group {
         }
     }
 
-    fn restart(self: Arc<Self>, restart: Restart, pause: Duration) {
+    fn restart(self: Arc<Self>, restart: TaskRestart, pause: Duration) {
         let (pause, work) = (self.context.sleep(pause), Arc::clone(&restart.work));
         self.start(pause.then(move |()| work()), Some(restart));
     }
 
-    fn start<F>(self: Arc<Self>, task: F, restart: Option<Restart>) -> AbortHandle
+    fn start<F>(self: Arc<Self>, task: F, restart: Option<TaskRestart>) -> AbortHandle
     where
         F: Future<Output = ()> + Send + 'static,
     {
@@ -100,7 +100,7 @@ impl Group {
             tasks.running.insert(tasks.numbers, None);
             tasks.numbers
         });
-        let member = Member { group: Arc::clone(&self), number };
+        let member = TaskGroupMember { group: Arc::clone(&self), number };
         let task = caught(task).map(move |ended| member.end(ended, restart));
         let handle = self.context.spawn(task).abort_handle();
         self.tasks.with(|tasks| {
@@ -112,8 +112,8 @@ impl Group {
     }
 }
 
-impl Member {
-    fn end(self, ended: Result<(), String>, restart: Option<Restart>) {
+impl TaskGroupMember {
+    fn end(self, ended: Result<(), String>, restart: Option<TaskRestart>) {
         if let Err(failure) = ended {
             self.group.tasks.with(|it| it.panics.push((failure, restart)));
             self.group.panicked.notify_one();
@@ -121,13 +121,13 @@ impl Member {
     }
 }
 
-impl Drop for Member {
+impl Drop for TaskGroupMember {
     fn drop(&mut self) {
         self.group.tasks.with(|it| it.running.remove(&self.number));
     }
 }
 
-impl Drop for Owner {
+impl Drop for TaskGroupGuard {
     fn drop(&mut self) {
         let running = self.0.tasks.with(|it| take(&mut it.running));
         running.values().flatten().for_each(AbortHandle::abort);

@@ -9,4 +9,4 @@ mod group;
 mod tree;
 
 pub use failures::{BACK_OFF_MAX, BACK_OFF_MIN, FAILING_MIN, RECOVERED_AFTER, WINDOW, panic_text};
-pub use tree::{Child, FAILURES_MAX, Supervisor, Work};
+pub use tree::{Child, ChildWork, FAILURES_MAX, Supervisor};

@@ -9,15 +9,15 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
-use tasks::{NodeContext, Shared, Tally};
+use tasks::{ExternalTaskGuard, NodeContext, Shared};
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 
-use super::failures::{Failures, Record, caught};
+use super::failures::{FailureRecord, Failures, caught};
 use super::group::Group;
 
 /// Creates the future of a child. An error is a failure, and so is a panic.
-pub type Work =
+pub type ChildWork =
     Arc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<(), String>> + Send>> + Send + Sync>;
 
 /// Most failures of one permanent child within [`WINDOW`](super::WINDOW). One more, and its supervisor fails. A transient
@@ -30,7 +30,7 @@ pub struct Child {
     /// Unique under its supervisor. Metrics count restarts by its first word.
     pub name: String,
     /// Called for each start.
-    pub work: Work,
+    pub work: ChildWork,
     /// Whether it is restarted when it ends without a failure.
     pub is_permanent: bool,
 }
@@ -61,14 +61,14 @@ struct Supervision;
 /// A running supervisor. Clones share state.
 #[derive(Clone)]
 pub struct Supervisor {
-    actor: ActorRef<Order>,
+    actor: ActorRef<SupervisorMessage>,
     context: NodeContext,
-    record: Record,
+    record: FailureRecord,
     groups: Arc<Shared<BTreeMap<&'static str, Arc<Group>>>>,
 }
 
 /// Messages to a supervisor.
-enum Order {
+enum SupervisorMessage {
     Start(Child),
     Restart(String),
     Stop(String),
@@ -77,14 +77,14 @@ enum Order {
 
 struct Children {
     context: NodeContext,
-    record: Record,
-    known: BTreeMap<String, Known>,
-    _tally: Tally,
+    record: FailureRecord,
+    known: BTreeMap<String, SupervisedChild>,
+    _tally: ExternalTaskGuard,
 }
 
-struct Known {
+struct SupervisedChild {
     child: Child,
-    running: Option<ActorRef<Ended>>,
+    running: Option<ActorRef<ChildEnded>>,
     failures: Failures,
 }
 
@@ -98,12 +98,12 @@ impl Supervisor {
         context: &NodeContext,
         on_failure: impl FnOnce() + Send + 'static,
     ) -> Result<Self, String> {
-        Self::start_with(context, Record::default(), on_failure).await
+        Self::start_with(context, FailureRecord::default(), on_failure).await
     }
 
     async fn start_with(
         context: &NodeContext,
-        record: Record,
+        record: FailureRecord,
         on_failure: impl FnOnce() + Send + 'static,
     ) -> Result<Self, String> {
         // No name: ractor's names are global to the process, and there may be several nodes.
@@ -147,7 +147,7 @@ impl Supervisor {
 
     /// Starts a child, unless one of its name is there.
     pub fn run(&self, child: Child) {
-        self.order(Order::Start(child));
+        self.order(SupervisorMessage::Start(child));
     }
 
     /// Starts a task in a group, on the runtime of the caller. A panic ends this task alone, and is counted. For work
@@ -191,13 +191,13 @@ impl Supervisor {
 
     /// Stops a child; whatever it was doing is dropped.
     pub fn stop(&self, name: &str) {
-        self.order(Order::Stop(name.to_owned()));
+        self.order(SupervisorMessage::Stop(name.to_owned()));
     }
 
     /// The names of its children that run.
     pub async fn children(&self) -> Vec<String> {
         let (sender, receiver) = oneshot::channel();
-        self.order(Order::List(sender));
+        self.order(SupervisorMessage::List(sender));
         receiver.await.unwrap_or_default()
     }
 
@@ -206,7 +206,7 @@ impl Supervisor {
         self.actor.kill();
     }
 
-    fn order(&self, order: Order) {
+    fn order(&self, order: SupervisorMessage) {
         // A supervisor that is shutting down does not need the message.
         drop(self.actor.cast(order));
     }
@@ -227,13 +227,13 @@ impl Drop for BranchGuard {
 }
 
 impl Actor for Supervision {
-    type Msg = Order;
+    type Msg = SupervisorMessage;
     type State = Children;
-    type Arguments = (NodeContext, Record);
+    type Arguments = (NodeContext, FailureRecord);
 
     async fn pre_start(
         &self,
-        _: ActorRef<Order>,
+        _: ActorRef<SupervisorMessage>,
         (context, record): Self::Arguments,
     ) -> Result<Children, ActorProcessingErr> {
         let tally = context.tally();
@@ -242,27 +242,28 @@ impl Actor for Supervision {
 
     async fn handle(
         &self,
-        me: ActorRef<Order>,
-        order: Order,
+        me: ActorRef<SupervisorMessage>,
+        order: SupervisorMessage,
         children: &mut Children,
     ) -> Result<(), ActorProcessingErr> {
         match order {
-            Order::Start(child) => {
+            SupervisorMessage::Start(child) => {
                 let name = child.name.clone();
                 if !children.known.contains_key(&name) {
                     children.record.register(&name);
-                    let known = Known { child, running: None, failures: Failures::default() };
+                    let known =
+                        SupervisedChild { child, running: None, failures: Failures::default() };
                     children.known.insert(name.clone(), known);
                     children.begin(&me, &name).await?;
                 }
             }
-            Order::Restart(name) => children.begin(&me, &name).await?,
-            Order::Stop(name) => {
+            SupervisorMessage::Restart(name) => children.begin(&me, &name).await?,
+            SupervisorMessage::Stop(name) => {
                 if let Some(running) = children.known.remove(&name).and_then(|it| it.running) {
                     running.stop(None);
                 }
             }
-            Order::List(sender) => {
+            SupervisorMessage::List(sender) => {
                 let names = children.known.iter().filter(|(_, it)| it.running.is_some());
                 drop(sender.send(names.map(|(name, _)| name.clone()).collect()));
             }
@@ -272,7 +273,7 @@ impl Actor for Supervision {
 
     async fn handle_supervisor_evt(
         &self,
-        me: ActorRef<Order>,
+        me: ActorRef<SupervisorMessage>,
         event: SupervisionEvent,
         children: &mut Children,
     ) -> Result<(), ActorProcessingErr> {
@@ -289,23 +290,28 @@ impl Actor for Supervision {
 }
 
 impl Children {
-    async fn begin(&mut self, me: &ActorRef<Order>, name: &str) -> Result<(), ActorProcessingErr> {
+    async fn begin(
+        &mut self,
+        me: &ActorRef<SupervisorMessage>,
+        name: &str,
+    ) -> Result<(), ActorProcessingErr> {
         let Some(known) = self.known.get_mut(name).filter(|it| it.running.is_none()) else {
             return Ok(());
         };
         let arguments = (self.context.clone(), Arc::clone(&known.child.work));
-        let (actor, _) = Actor::spawn_linked(None, Worker, arguments, me.get_cell()).await?;
+        let (actor, _) = Actor::spawn_linked(None, ChildActor, arguments, me.get_cell()).await?;
         known.running = Some(actor);
         Ok(())
     }
 
     fn ended(
         &mut self,
-        me: &ActorRef<Order>,
+        me: &ActorRef<SupervisorMessage>,
         actor: ActorId,
         failure: Option<&str>,
     ) -> Result<(), ActorProcessingErr> {
-        let is_it = |known: &Known| known.running.as_ref().is_some_and(|it| it.get_id() == actor);
+        let is_it =
+            |known: &SupervisedChild| known.running.as_ref().is_some_and(|it| it.get_id() == actor);
         // One that was stopped on purpose is not known any more.
         let Some((name, known)) = self.known.iter_mut().find(|(_, it)| is_it(it)) else {
             return Ok(());
@@ -324,51 +330,51 @@ impl Children {
         let (context, me) = (self.context.clone(), me.clone());
         self.context.spawn(async move {
             context.sleep(pause).await;
-            drop(me.cast(Order::Restart(name)));
+            drop(me.cast(SupervisorMessage::Restart(name)));
         });
         Ok(())
     }
 }
 
 /// The actor that runs one child.
-struct Worker;
+struct ChildActor;
 
 /// The work has ended.
-struct Ended(Result<(), String>);
+struct ChildEnded(Result<(), String>);
 
-struct Working {
+struct ChildActorState {
     task: AbortHandle,
-    _tally: Tally,
+    _tally: ExternalTaskGuard,
 }
 
-impl Drop for Working {
+impl Drop for ChildActorState {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-impl Actor for Worker {
-    type Msg = Ended;
-    type State = Working;
-    type Arguments = (NodeContext, Work);
+impl Actor for ChildActor {
+    type Msg = ChildEnded;
+    type State = ChildActorState;
+    type Arguments = (NodeContext, ChildWork);
 
     async fn pre_start(
         &self,
-        me: ActorRef<Ended>,
+        me: ActorRef<ChildEnded>,
         (context, work): Self::Arguments,
-    ) -> Result<Working, ActorProcessingErr> {
+    ) -> Result<ChildActorState, ActorProcessingErr> {
         let task = context.spawn(async move {
             let result = caught(async move { work().await }).await;
-            drop(me.cast(Ended(result.flatten())));
+            drop(me.cast(ChildEnded(result.flatten())));
         });
-        Ok(Working { task: task.abort_handle(), _tally: context.tally() })
+        Ok(ChildActorState { task: task.abort_handle(), _tally: context.tally() })
     }
 
     async fn handle(
         &self,
-        me: ActorRef<Ended>,
-        Ended(result): Ended,
-        _: &mut Working,
+        me: ActorRef<ChildEnded>,
+        ChildEnded(result): ChildEnded,
+        _: &mut ChildActorState,
     ) -> Result<(), ActorProcessingErr> {
         result?;
         me.stop(None);
@@ -381,7 +387,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::time::Duration;
 
-    use tasks::Drift;
+    use tasks::ClockDrift;
 
     use super::*;
 
@@ -401,7 +407,7 @@ mod tests {
     async fn a_failed_task_is_restarted() {
         std::panic::set_hook(Box::new(|_| {}));
         let (context, runs) =
-            (NodeContext::new(1, Drift::default()), Arc::new(AtomicUsize::new(0)));
+            (NodeContext::new(1, ClockDrift::default()), Arc::new(AtomicUsize::new(0)));
         let supervisor =
             Supervisor::start(&context, || unreachable!("it does not fail")).await.unwrap();
         supervisor.run(fails(5, &runs));
@@ -417,7 +423,7 @@ mod tests {
     async fn a_task_that_always_fails_fails_its_supervisor() {
         std::panic::set_hook(Box::new(|_| {}));
         let (context, runs) =
-            (NodeContext::new(1, Drift::default()), Arc::new(AtomicUsize::new(0)));
+            (NodeContext::new(1, ClockDrift::default()), Arc::new(AtomicUsize::new(0)));
         let (failed, failure) = oneshot::channel();
         let top = Supervisor::start(&context, move || notify(failed)).await.unwrap();
         let counted = Arc::clone(&runs);
@@ -433,7 +439,7 @@ mod tests {
     async fn a_task_of_a_group_is_failing_until_it_recovers() {
         std::panic::set_hook(Box::new(|_| {}));
         let (context, runs) =
-            (NodeContext::new(1, Drift::default()), Arc::new(AtomicUsize::new(0)));
+            (NodeContext::new(1, ClockDrift::default()), Arc::new(AtomicUsize::new(0)));
         let top = Supervisor::start(&context, || unreachable!("it does not fail")).await.unwrap();
         top.keep("loops", move || {
             let run = runs.fetch_add(1, Ordering::Relaxed);
@@ -450,7 +456,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn tasks_that_are_not_restarted_fail_alone_and_end_with_their_group() {
         std::panic::set_hook(Box::new(|_| {}));
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let top = Supervisor::start(&context, || unreachable!("it does not fail")).await.unwrap();
         let sound = top.spawn("sessions", std::future::pending());
         for _ in 0..20 {
@@ -467,7 +473,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn nothing_is_left_of_a_node_that_ends() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let top = Supervisor::start(&context, || {}).await.unwrap();
         top.branch("branch", |branch| {
             branch.run(Child::permanent("leaf", std::future::pending));

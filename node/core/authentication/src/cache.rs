@@ -29,29 +29,29 @@ const RUNNING_MAX: usize = 4_096;
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The function that verifies a token.
-pub(crate) type Verify =
+pub(crate) type TokenVerifyFn =
     Arc<dyn Fn(String) -> BoxFuture<'static, Result<User, AuthError>> + Send + Sync>;
 
-type Verification = future::Shared<oneshot::Receiver<Result<User, Problem>>>;
+type SharedVerification = future::Shared<oneshot::Receiver<Result<User, Problem>>>;
 
 pub(crate) struct TokenCache {
     client: Client,
-    verify: Verify,
+    verify: TokenVerifyFn,
     ttl: Duration,
     pub(crate) has_accounts: bool,
-    entries: Arc<Shared<Entries>>,
+    entries: Arc<Shared<TokenCacheEntries>>,
     permits: Arc<Semaphore>,
 }
 
-struct Entries {
+struct TokenCacheEntries {
     /// Each verification with its start, by the digest of its token.
-    tokens: BTreeMap<[u8; DIGEST_BYTES], (Instant, Verification)>,
+    tokens: BTreeMap<[u8; DIGEST_BYTES], (Instant, SharedVerification)>,
     swept_at: Instant,
 }
 
 impl TokenCache {
-    pub(crate) fn new(client: Client, verify: Verify, ttl: Duration) -> Self {
-        let entries = Entries { tokens: BTreeMap::new(), swept_at: Instant::now() };
+    pub(crate) fn new(client: Client, verify: TokenVerifyFn, ttl: Duration) -> Self {
+        let entries = TokenCacheEntries { tokens: BTreeMap::new(), swept_at: Instant::now() };
         let permits = Arc::new(Semaphore::new(RUNNING_MAX));
         Self {
             client,
@@ -64,7 +64,7 @@ impl TokenCache {
     }
 
     /// Finds or starts the verification of a token. It is a task, so that it outlasts a request that gives up.
-    fn verification(&self, token: &str) -> Verification {
+    fn verification(&self, token: &str) -> SharedVerification {
         let digest = sha256(token.as_bytes());
         let (verification, sender) = self.entries.with(|entries| {
             if let Some(known) = entries.tokens.get(&digest).filter(|it| it.0.elapsed() < self.ttl)
@@ -95,7 +95,7 @@ impl TokenCache {
     }
 }
 
-impl Entries {
+impl TokenCacheEntries {
     fn make_room(&mut self, ttl: Duration) {
         let now = Instant::now();
         if now - self.swept_at >= ttl {
@@ -130,7 +130,11 @@ impl fmt::Debug for TokenCache {
     }
 }
 
-async fn run(verify: Verify, token: String, permits: Arc<Semaphore>) -> Result<User, Problem> {
+async fn run(
+    verify: TokenVerifyFn,
+    token: String,
+    permits: Arc<Semaphore>,
+) -> Result<User, Problem> {
     let _permit = permits
         .try_acquire()
         .map_err(|_none| OVERLOADED.because("Too many tokens are being verified. Try again."))?;

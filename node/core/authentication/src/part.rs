@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gateway::part::{Configured, Mount, OpenError};
 
-use crate::cache::{TokenCache, Verify};
+use crate::cache::{TokenCache, TokenVerifyFn};
 use crate::{AuthError, Jwt, User};
 
 /// How long an accepted token is not verified again, unless the application sets it.
@@ -24,13 +24,13 @@ pub(crate) const CACHE_TTL: Duration = Duration::from_secs(30);
 /// ```
 #[derive(Clone)]
 pub struct Authentication {
-    method: Method,
+    method: VerificationMethod,
     ttl: Duration,
 }
 
 #[derive(Clone)]
-enum Method {
-    Function(Verify),
+enum VerificationMethod {
+    Function(TokenVerifyFn),
     Jwt(Jwt),
 }
 
@@ -48,8 +48,8 @@ impl Authentication {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let verify = match self.method {
-            Method::Function(verify) => verify,
-            Method::Jwt(jwt) => jwt.open(node, None)?,
+            VerificationMethod::Function(verify) => verify,
+            VerificationMethod::Jwt(jwt) => jwt.open(node, None)?,
         };
         let cache = TokenCache::new(node.gateway.client.clone(), verify, self.ttl);
         node.gateway.authenticator.set_verifier(Box::new(cache));
@@ -76,14 +76,14 @@ where
     F: Future<Output = Result<User, AuthError>> + Send + 'static,
 {
     fn from(verify: V) -> Self {
-        let verify: Verify = Arc::new(move |token| Box::pin(verify(token)));
-        Self { method: Method::Function(verify), ttl: CACHE_TTL }
+        let verify: TokenVerifyFn = Arc::new(move |token| Box::pin(verify(token)));
+        Self { method: VerificationMethod::Function(verify), ttl: CACHE_TTL }
     }
 }
 
 impl From<Jwt> for Authentication {
     fn from(jwt: Jwt) -> Self {
-        Self { method: Method::Jwt(jwt), ttl: CACHE_TTL }
+        Self { method: VerificationMethod::Jwt(jwt), ttl: CACHE_TTL }
     }
 }
 

@@ -5,7 +5,7 @@ use cluster::request::Trace;
 use config::{Config, Section, SettingError};
 use entity::{Caller, Id};
 use gateway::Plugin;
-use gateway::driver::{Drive, Driver};
+use gateway::driver::{Driver, RequestScope};
 use gateway::part::{Mount, OpenError, Part};
 use jwt::Claims;
 use runtime::client::REQUEST_DEADLINE;
@@ -66,7 +66,8 @@ impl Part for UserTokens {
 pub(crate) async fn account_of(claims: &Claims, driver: &Driver) -> Result<Id, AuthError> {
     let subject: ExternalId = claims.subject().parse().or(Err(AuthError::Invalid))?;
     let (deadline, trace) = (Instant::now() + REQUEST_DEADLINE, Trace::default());
-    let request = Drive { caller: Caller::Operator, key: None, deadline, trace, is_counted: false };
+    let request =
+        RequestScope { caller: Caller::Operator, key: None, deadline, trace, is_counted: false };
     let name = claims.text("name").map(display_name);
     let user = driver.run(&request, |cx| subject.provision(name.as_deref(), cx)).await;
     user.map(|it| it.0).map_err(|it| AuthError::Unavailable(it.detail))

@@ -10,10 +10,10 @@ use entity::Time;
 use gateway::driver::Driver;
 use gateway::part::{Mount, OpenError};
 use http::Uri;
-use jwt::{Expected, Issuers, Secret, TokenError};
+use jwt::{ExpectedClaims, Issuers, Secret, TokenError};
 use outbound::Egress;
 
-use crate::cache::Verify;
+use crate::cache::TokenVerifyFn;
 use crate::user_tokens::account_of;
 use crate::{AuthError, User};
 
@@ -76,7 +76,7 @@ impl Jwt {
         self,
         node: &Mount<'_>,
         accounts: Option<Driver>,
-    ) -> Result<Verify, OpenError> {
+    ) -> Result<TokenVerifyFn, OpenError> {
         let secret = self.read_secret().map_err(|why| {
             OpenError::Io(
                 "authentication_invalid".to_owned(),
@@ -84,24 +84,24 @@ impl Jwt {
             )
         })?;
         let issuers = Issuers::new(node.need::<Egress>().client(None));
-        let verifier = Arc::new(Verifier { settings: self, secret, issuers, accounts });
+        let verifier = Arc::new(JwtVerifier { settings: self, secret, issuers, accounts });
         let client = node.gateway.client.clone();
         Ok(Arc::new(move |token| Box::pin(Arc::clone(&verifier).verify(token, client.now()))))
     }
 }
 
-struct Verifier {
+struct JwtVerifier {
     settings: Jwt,
     secret: Option<Secret>,
     issuers: Issuers,
     accounts: Option<Driver>,
 }
 
-impl Verifier {
+impl JwtVerifier {
     async fn verify(self: Arc<Self>, token: String, now: Time) -> Result<User, AuthError> {
         let Jwt { issuer, audience, jwks_url, .. } = &self.settings;
         let (jwks_url, now) = (jwks_url.as_deref(), Duration::from_micros(now.0));
-        let expected = Expected { issuer, audience, jwks_url, now };
+        let expected = ExpectedClaims { issuer, audience, jwks_url, now };
         let claims = match &self.secret {
             Some(secret) => secret.verify(&token, &expected),
             None => self.issuers.verify(&token, &expected).await,

@@ -13,14 +13,14 @@ const LEAST: usize = 16;
 
 /// Shares in the files that a process may have open.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Files {
+pub struct OpenFileBudget {
     /// Most tables of rows that stay open.
     pub rows: usize,
     /// Most connections of clients.
     pub connections: usize,
 }
 
-impl Files {
+impl OpenFileBudget {
     /// Shares of a process that may have so many files open.
     pub fn share(all: usize) -> Self {
         let rows = (all / 4).clamp(LEAST, ROWS_MAX);
@@ -43,7 +43,7 @@ mod tests {
             (64, 16, 16),
         ];
         for (all, rows, connections) in cases {
-            assert_eq!(Files::share(all), Files { rows, connections }, "{all}");
+            assert_eq!(OpenFileBudget::share(all), OpenFileBudget { rows, connections }, "{all}");
         }
     }
 }

@@ -4,9 +4,8 @@
 //! once, although rows and queued jobs are still sealed under its key.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
 use entity::sealing::{Sealer, is_sealed};
 
@@ -21,7 +20,7 @@ const PURPOSE: &[u8] = b"sealing key";
 const LINE_BYTES: usize = 93;
 
 /// What is left of the file of a stopped node.
-pub struct Salvaged {
+pub struct RecoveredSealingKeys {
     /// The whole lines.
     pub lines: Vec<Vec<u8>>,
     /// Whether the file is empty or unreadable, or has other lines.
@@ -29,10 +28,10 @@ pub struct Salvaged {
 }
 
 /// Reads the file without a secret. An older folder has none.
-pub fn salvage(folder: &Path) -> Salvaged {
+pub fn salvage(folder: &Path) -> RecoveredSealingKeys {
     let bytes = match fs::read(folder.join(FILE)) {
         Err(error) => {
-            return Salvaged {
+            return RecoveredSealingKeys {
                 lines: Vec::new(),
                 is_damaged: error.kind() != io::ErrorKind::NotFound,
             };
@@ -42,7 +41,7 @@ pub fn salvage(folder: &Path) -> Salvaged {
     let lines = bytes.trim_ascii_end().split(|it| *it == b'\n').map(<[u8]>::to_vec);
     let (lines, others): (Vec<_>, Vec<_>) =
         lines.partition(|it| it.len() == LINE_BYTES && is_sealed(it));
-    Salvaged { lines, is_damaged: !others.is_empty() }
+    RecoveredSealingKeys { lines, is_damaged: !others.is_empty() }
 }
 
 /// The sealer that seals under the key of the first secret. Adds the keys of all secrets to those in the data folder.
@@ -108,7 +107,7 @@ mod tests {
             [(whole.len(), (4, false)), (whole.len() - 1, (3, true)), (0, (0, true))]
         {
             fs::write(folder.join(FILE), &whole[..length]).unwrap();
-            let Salvaged { lines, is_damaged } = salvage(&folder);
+            let RecoveredSealingKeys { lines, is_damaged } = salvage(&folder);
             assert_eq!((lines.len(), is_damaged), expected);
         }
     }

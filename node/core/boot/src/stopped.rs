@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{env, io};
 
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::record::Write;
 use cluster::sharing::{SHARED_ABOVE, is_shared};
 use cluster::slots::{META, ShardId};
@@ -18,7 +18,7 @@ pub use raft::stopped::{Recency, StoppedReplica};
 use wal::disk::DiskFolder;
 use wal::{GroupId, GroupLog, LOST, LogError};
 
-use crate::assembly::{Stamp, StampError};
+use crate::assembly::{DataDirIdentity, StampError};
 use crate::{sealing_keys, world};
 
 /// The folder is not there, may not be read, or has no data of a cluster.
@@ -32,20 +32,20 @@ pub struct StoppedFolder {
     /// Where it is.
     pub path: PathBuf,
     /// None if that is damaged.
-    pub stamp: Option<Stamp>,
+    pub stamp: Option<DataDirIdentity>,
     /// The cluster as the node knew it; empty if its replica of the meta group is damaged.
-    pub roster: Roster,
+    pub roster: ClusterMetadata,
     /// How new that is.
     pub recency: Recency,
     /// The damage that opening has found, in sentences.
     pub damage: Vec<String>,
     /// Its rows, and those that the node has set aside: damage in one shard makes it give up all of them.
-    rows: Vec<Rows>,
+    rows: Vec<StoppedNodeRows>,
     logs: BTreeMap<GroupId, GroupLog>,
     _lock: File,
 }
 
-struct Rows {
+struct StoppedNodeRows {
     stored: ReadOnlyEngine,
     is_set_aside: bool,
 }
@@ -70,7 +70,7 @@ impl StoppedFolder {
         if !path.join("log").is_dir() && !path.join("rows/keyspaces").is_dir() {
             return Err(refuse(&"it is not the data folder of a node, which has `log` and `rows`"));
         }
-        let stamp = match Stamp::load(path) {
+        let stamp = match DataDirIdentity::load(path) {
             Ok(Some(stamp)) => Some(stamp),
             Ok(None) | Err(StampError::Damaged(_)) => {
                 damage.push(format!("The stamp of {shown} is damaged or missing."));
@@ -140,15 +140,15 @@ impl StoppedFolder {
     }
 }
 
-fn roster_of(replica: &StoppedReplica<'_>) -> io::Result<Roster> {
+fn roster_of(replica: &StoppedReplica<'_>) -> io::Result<ClusterMetadata> {
     let mut rows = BTreeMap::new();
     for record in replica.rows().chain(replica.records()) {
         rows.extend(record?.writes.into_iter().map(|Write { key, value }| (key, value)));
     }
-    Ok(Roster::read(rows.into_iter().filter_map(|(key, row)| Some((key, row?)))))
+    Ok(ClusterMetadata::read(rows.into_iter().filter_map(|(key, row)| Some((key, row?)))))
 }
 
-fn open_rows(folder: &Path, damage: &mut Vec<String>) -> io::Result<Vec<Rows>> {
+fn open_rows(folder: &Path, damage: &mut Vec<String>) -> io::Result<Vec<StoppedNodeRows>> {
     let names = fs::read_dir(folder)?.map(|it| it.map(|it| it.file_name()));
     let (mut names, mut engines) = (names.collect::<io::Result<BTreeSet<_>>>()?, Vec::new());
     names.retain(|it| it.to_string_lossy().starts_with("rows.damaged-"));
@@ -163,7 +163,8 @@ fn open_rows(folder: &Path, damage: &mut Vec<String>) -> io::Result<Vec<Rows>> {
                         note(format!("{}: {what}", title(group)));
                     }
                 }
-                engines.push(Rows { stored: rows, is_set_aside: !path.ends_with("rows") });
+                engines
+                    .push(StoppedNodeRows { stored: rows, is_set_aside: !path.ends_with("rows") });
             }
             Err(EngineError::Unreadable { what }) => note(what),
             Err(EngineError::Failed { what }) => return Err(io::Error::other(what)),

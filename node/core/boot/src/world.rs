@@ -123,14 +123,14 @@ const OF_CHILDREN: usize = 13;
 
 /// CPU time and wall-clock time of a thread or process.
 #[derive(Clone, Copy, Debug)]
-pub struct Used {
+pub struct TimeUsage {
     /// CPU time.
     pub cpu: Duration,
     /// Wall-clock time.
     pub wall: Duration,
 }
 
-impl Used {
+impl TimeUsage {
     /// CPU time of this thread, and wall-clock time since 1970.
     ///
     /// # Panics
@@ -188,14 +188,14 @@ impl Used {
 /// CPU time of the machine, with steal time: what the host of a virtual machine gave to other guests.
 /// Measurements during much steal time say little about the programs.
 #[derive(Clone, Copy, Debug)]
-pub struct Cores {
+pub struct MachineCpuTime {
     /// Time of all cores, in ticks of the system.
     all: u64,
     /// Steal time, in ticks.
     stolen: u64,
 }
 
-impl Cores {
+impl MachineCpuTime {
     /// Totals since the machine started.
     ///
     /// # Panics

@@ -30,7 +30,7 @@ const TOKEN_BYTES_MAX: usize = 4_096;
 
 /// The owner of a login. A user has at most one login of each role.
 #[derive(Clone, Copy, Debug)]
-pub enum Role {
+pub enum LoginRole {
     /// A key or the operator token, for operator commands.
     Operator,
     /// The token of an account, for `roost files`.
@@ -41,7 +41,7 @@ pub enum Role {
 
 /// Nodes, with the credential for them. `Debug` does not show the credential.
 #[derive(Clone, Deserialize, Serialize)]
-pub struct Access {
+pub struct ClusterAccess {
     /// Addresses of the nodes.
     pub to: Vec<String>,
     /// Certificate authorities besides those of the system, as PEM.
@@ -67,7 +67,7 @@ pub enum AccessError {
     Token(PathBuf),
     /// There is neither a credential nor a login.
     #[error("login_missing: run `roost login URL` with {}", .0.remedy())]
-    Missing(Role),
+    Missing(LoginRole),
     /// The login belongs to another address.
     #[error("login_elsewhere: the login is for {0} only. Leave --to out, or run `roost login {1}`")]
     Elsewhere(String, String),
@@ -79,7 +79,7 @@ pub enum AccessError {
     NoHome,
 }
 
-impl Access {
+impl ClusterAccess {
     /// The account that the token or the access key belongs to; none for any other credential.
     pub fn account(&self) -> Option<UserId> {
         match self.token.split_once(':') {
@@ -95,7 +95,7 @@ impl Access {
     ///
     /// [`AccessError`]
     pub fn find(
-        role: Role,
+        role: LoginRole,
         to: &[String],
         ca_file: Option<&Path>,
         token: Option<String>,
@@ -125,7 +125,7 @@ impl Access {
     }
 
     /// Replaces the login of a role atomically, with a file that only its owner can read.
-    pub(crate) fn store(&self, role: Role) -> Result<PathBuf, AccessError> {
+    pub(crate) fn store(&self, role: LoginRole) -> Result<PathBuf, AccessError> {
         let path = role.file().ok_or(AccessError::NoHome)?;
         let part = path.with_extension(world::id().to_string());
         let write = || {
@@ -144,13 +144,13 @@ impl Access {
     }
 }
 
-impl std::fmt::Debug for Access {
+impl std::fmt::Debug for ClusterAccess {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Access").field("to", &self.to).finish_non_exhaustive()
     }
 }
 
-impl Role {
+impl LoginRole {
     pub(crate) fn file(self) -> Option<PathBuf> {
         Some(login_folder()?.join(match self {
             Self::Operator => "operator.json",
@@ -163,7 +163,7 @@ impl Role {
         self.file().filter(|it| may_exist(it))
     }
 
-    fn login(self) -> Result<Access, AccessError> {
+    fn login(self) -> Result<ClusterAccess, AccessError> {
         let fallback = || Self::Account.stored().filter(|_| matches!(self, Self::Device));
         let path = self.stored().or_else(fallback).ok_or(AccessError::Missing(self))?;
         // The message of the parser could quote the key.

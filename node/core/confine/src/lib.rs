@@ -9,5 +9,5 @@ mod process;
 mod program;
 
 pub use child::{command, output};
-pub use process::{Limits, confine};
+pub use process::{ProcessLimits, confine};
 pub use program::start_confined;

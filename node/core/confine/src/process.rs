@@ -15,7 +15,7 @@ use seccompiler::{
 
 /// Resource limits that differ between programs.
 #[derive(Clone, Copy, Debug)]
-pub struct Limits {
+pub struct ProcessLimits {
     /// Size of the address space.
     pub address_bytes: u64,
     /// CPU time over the life of the process, if it is limited.
@@ -61,7 +61,7 @@ const CALLS_FOR_DATA: [libc::c_long; 2] = [libc::SYS_mmap, libc::SYS_mprotect];
 /// # Errors
 ///
 /// If the kernel has a mechanism and refuses to apply it.
-pub fn confine(limits: Limits) -> io::Result<Vec<&'static str>> {
+pub fn confine(limits: ProcessLimits) -> io::Result<Vec<&'static str>> {
     let mut lacking = Vec::new();
     // Before the limits, which would refuse the descriptor that it takes.
     if !restrict_files().map_err(io::Error::other)? {
@@ -81,7 +81,7 @@ pub fn confine(limits: Limits) -> io::Result<Vec<&'static str>> {
 /// Limits the memory and time of a process, or of this one, and leaves it nothing of `denied`.
 pub(crate) fn limit_resources(
     of: Option<Pid>,
-    limits: Limits,
+    limits: ProcessLimits,
     denied: &[Resource],
 ) -> io::Result<()> {
     let limits = [

@@ -13,7 +13,7 @@ use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use tokio::process::{Child, Command};
 use tokio::runtime::Handle;
 
-use crate::process::{Limits, limit_resources};
+use crate::process::{ProcessLimits, limit_resources};
 
 /// The dynamic linker's files.
 const LIBRARIES: [&str; 5] = ["/etc/ld.so.cache", "/lib", "/lib64", "/usr/lib", "/usr/lib64"];
@@ -28,7 +28,7 @@ pub fn start_confined(
     command: &mut Command,
     readable: &[PathBuf],
     writable: &Path,
-    limits: Limits,
+    limits: ProcessLimits,
 ) -> io::Result<Child> {
     let runtime = Handle::current();
     let confined = || {
@@ -87,7 +87,7 @@ mod tests {
             ("read a < other/file", Ok(false)),
             ("printf %1001s a", Err(io::ErrorKind::FileTooLarge)),
         ];
-        let limits = Limits { address_bytes: 1 << 30, cpu_seconds: None };
+        let limits = ProcessLimits { address_bytes: 1 << 30, cpu_seconds: None };
         for (script, expected) in cases {
             let mut command = crate::command("/bin/sh");
             let child = start_confined(

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::os::unix::net::UnixDatagram;
 use std::process::{Command, exit};
 
-use confine::{Limits, confine};
+use confine::{ProcessLimits, confine};
 
 /// Set in the child process.
 const CHILD: &str = "ROOST_TEST_CONFINED";
@@ -22,7 +22,7 @@ fn files_and_sockets_cannot_be_opened() {
     };
     assert_eq!(open(), [None, None]);
     if testkit::variable(CHILD).is_some() {
-        confine(Limits { address_bytes: 4 << 30, cpu_seconds: None }).unwrap();
+        confine(ProcessLimits { address_bytes: 4 << 30, cpu_seconds: None }).unwrap();
         assert_eq!(open(), [Some(libc::EPERM); 2]);
         exit(PASSED);
     }

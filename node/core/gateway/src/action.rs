@@ -8,7 +8,7 @@ use axum::http::header;
 use axum::response::IntoResponse;
 use axum::routing::on;
 use bytes::Bytes;
-use cluster::meta::{MetaKey, Metas, Roster};
+use cluster::meta::{ClusterMetadata, MetaKey, Metas};
 use cluster::slots::META;
 use entity::route::{Access, Input};
 use entity::{Command, Method, Permission, Problem, ProblemClass, Refusal};
@@ -49,7 +49,7 @@ pub struct Action<'a> {
 
 /// How the repeats of an action are recognised.
 #[derive(Clone, Copy, PartialEq)]
-enum Repeats {
+enum RepeatDetection {
     /// By the names of its commands. Its reply is not stored, and may have secrets.
     Commands,
     /// By its stored reply.
@@ -119,7 +119,7 @@ impl Mount<'_> {
         self.insert_action(
             action,
             bytes_max,
-            Repeats::Reply,
+            RepeatDetection::Reply,
             move |Invocation { pass, parameter, .. }, input| {
                 let running = run(Arc::clone(&state), parameter, input);
                 async move {
@@ -142,8 +142,11 @@ impl Mount<'_> {
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O, Problem>> + Send + 'static,
     {
-        let repeats =
-            if action.method == Method::Post { Repeats::Commands } else { Repeats::Reply };
+        let repeats = if action.method == Method::Post {
+            RepeatDetection::Commands
+        } else {
+            RepeatDetection::Reply
+        };
         self.insert_action(action, bytes_max, repeats, run);
     }
 
@@ -151,7 +154,7 @@ impl Mount<'_> {
         &mut self,
         action: &Action<'_>,
         bytes_max: usize,
-        repeats: Repeats,
+        repeats: RepeatDetection,
         run: impl Fn(Invocation, I) -> F + Send + Sync + 'static,
     ) where
         I: DeserializeOwned + JsonSchema,
@@ -178,7 +181,7 @@ impl Mount<'_> {
         }
         self.description.add(path, &method.name().to_lowercase(), operation);
 
-        let run: Arc<Run> = Arc::new(move |invocation, fields| {
+        let run: Arc<ActionFn> = Arc::new(move |invocation, fields| {
             let refused = |error| INVALID_INPUT.because(format!("The body is refused: {error}."));
             let running = run(invocation, I::deserialize(fields).map_err(refused)?);
             Ok(Box::pin(async move {
@@ -200,7 +203,7 @@ impl Mount<'_> {
 }
 
 /// Checks the fields of a request, and begins its action, which yields JSON.
-type Run = dyn Fn(
+type ActionFn = dyn Fn(
         Invocation,
         &Map<String, Value>,
     ) -> Result<BoxFuture<'static, Result<String, Problem>>, Problem>
@@ -220,8 +223,8 @@ async fn invoke(
     request: AdapterRequest,
     body: Body,
     bytes_max: usize,
-    repeats: Repeats,
-    run: Arc<Run>,
+    repeats: RepeatDetection,
+    run: Arc<ActionFn>,
 ) -> Result<String, Problem> {
     let (gateway, head) = (Arc::clone(&request.gateway), &request.head);
     let mut pass = request.enter(Access::Operator, Credentials::Headers(&head.headers)).await?;
@@ -252,7 +255,7 @@ async fn invoke(
     let mut invocation = Invocation { request, pass, parameter, body };
     let running = async {
         if method != Method::Get {
-            if repeats == Repeats::Reply {
+            if repeats == RepeatDetection::Reply {
                 let Invocation { request, pass, body, .. } = &invocation;
                 let replay = Replay::of(request, pass, body).await?;
                 return replay.once(async { run(invocation, &input.fields)?.await }).await;
@@ -276,7 +279,7 @@ async fn invoke(
 pub async fn change_meta<C>(
     client: &Client,
     command: &C,
-    is_done: impl Fn(&Roster) -> bool,
+    is_done: impl Fn(&ClusterMetadata) -> bool,
 ) -> Result<(), Problem>
 where
     C: Command<Kind = Metas, Reply = ()>,

@@ -52,7 +52,7 @@ pub struct AdapterRequest {
 }
 
 /// An adapter's function with its state.
-pub(crate) type Handler = Arc<
+pub(crate) type AdapterHandler = Arc<
     dyn Fn(AdapterRequest, Body) -> BoxFuture<'static, Result<Response, Problem>> + Send + Sync,
 >;
 
@@ -132,7 +132,7 @@ impl AdapterRequest {
 /// Has an adapter serve a request, and counts it.
 pub(crate) async fn adapt(
     name: &'static str,
-    handler: &Handler,
+    handler: &AdapterHandler,
     gateway: &Arc<Gateway>,
     request: Request,
 ) -> Response {

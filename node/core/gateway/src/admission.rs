@@ -19,9 +19,9 @@ use entity::{Caller, Operating, Permission, Problem, Stop};
 use tokio::time::{Instant, timeout_at};
 
 use crate::Gateway;
-use crate::audit::Author;
+use crate::audit::AuditActor;
 use crate::delegation::{audited, unsupported};
-use crate::driver::Drive;
+use crate::driver::RequestScope;
 use crate::endpoint::Endpoint;
 use crate::idempotency::IdempotencyKey;
 use crate::keys::{ApiKey, check_key, is_key, scope_missing};
@@ -76,7 +76,7 @@ pub enum Credentials<'a> {
 #[derive(Debug)]
 pub struct Pass {
     gateway: Arc<Gateway>,
-    pub(crate) drive: Drive,
+    pub(crate) drive: RequestScope,
     key: Option<Box<ApiKey>>,
     /// The external id of the caller, if a server acts for it.
     pub(crate) acts_for: Option<Arc<str>>,
@@ -110,7 +110,7 @@ impl Gateway {
 
         let caller = if is_public { Caller::Anyone } else { caller };
         let Arrival { deadline, trace, .. } = arrival;
-        let drive = Drive { caller, key: None, deadline, trace, is_counted: true };
+        let drive = RequestScope { caller, key: None, deadline, trace, is_counted: true };
         let token = visitor.token.as_deref().filter(|_| SESSION_PATHS.contains(&target.path));
         Ok(Pass {
             gateway: Arc::clone(self),
@@ -327,9 +327,9 @@ impl Pass {
         }
     }
 
-    pub(crate) fn author(&self) -> Author<'_> {
+    pub(crate) fn author(&self) -> AuditActor<'_> {
         let (key, acts_for) = (self.key(), self.acts_for.as_deref());
-        Author { key, acts_for, address: self.address, trace: self.trace() }
+        AuditActor { key, acts_for, address: self.address, trace: self.trace() }
     }
 
     /// Has its operations count nothing, such as the visit of a link.
@@ -469,7 +469,7 @@ impl Pass {
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Problem> {
         let (mut driver, drive) =
-            (self.gateway.driver.clone(), Drive { deadline, ..self.drive.clone() });
+            (self.gateway.driver.clone(), RequestScope { deadline, ..self.drive.clone() });
         driver.client = driver.client.retried_for(retry_until - Instant::now());
         self.gateway
             .scheduler
@@ -482,7 +482,7 @@ impl Pass {
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Problem> {
         let deadline = Instant::now() + self.gateway.request_timeout;
-        self.gateway.driver.run(&Drive { deadline, ..self.drive.clone() }, operation).await
+        self.gateway.driver.run(&RequestScope { deadline, ..self.drive.clone() }, operation).await
     }
 }
 

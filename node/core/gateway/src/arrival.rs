@@ -50,7 +50,7 @@ pub struct Untraced;
 
 /// Extension of a response that a claim has made: its name stands for the route.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Claimed(pub(crate) &'static str);
+pub(crate) struct ClaimLabel(pub(crate) &'static str);
 
 /// The outcome of a request.
 #[derive(Clone, Copy, Debug)]
@@ -115,7 +115,7 @@ impl Arrival {
         what: fmt::Arguments<'_>,
         response: &Response,
     ) {
-        let route = response.extensions().get().map_or(route, |Claimed(name)| name);
+        let route = response.extensions().get().map_or(route, |ClaimLabel(name)| name);
         let (status, problem) = (response.status().as_u16(), response.extensions().get());
         let (arrival, outcome) =
             (self.waited(response), Outcome { method, route, status, problem });

@@ -24,21 +24,21 @@ const PLACES_MAX: usize = 65_536;
 const SENT_AT_ONCE: usize = 64;
 
 /// An entity, and a command of its contract.
-type Place = (Address, u16);
+type BatchKey = (Address, u16);
 
 /// Gathers commands. Clones share state.
 #[derive(Clone)]
-pub struct CommandBatcher(Arc<Inner>);
+pub struct CommandBatcher(Arc<BatcherState>);
 
-struct Inner {
+struct BatcherState {
     client: Client,
-    waiting: Shared<BTreeMap<Place, Gathered>>,
+    waiting: Shared<BTreeMap<BatchKey, Gathered>>,
 }
 
 impl CommandBatcher {
     /// Nothing waits yet.
     pub fn new(client: Client) -> Self {
-        Self(Arc::new(Inner { client, waiting: Shared::default() }))
+        Self(Arc::new(BatcherState { client, waiting: Shared::default() }))
     }
 
     /// Takes commands in. The first of them has all leave a little later.

@@ -21,7 +21,7 @@ const LINGER: Duration = Duration::from_secs(2);
 /// Request body that is drained for [`LINGER`] when its handler drops it early. h2 would reset the stream at once,
 /// and curl before 8 then reports a stream error instead of the refusal. In HTTP/1.1 hyper would close the connection
 /// unannounced, and the client's next request would fail.
-pub(crate) struct Lingering {
+pub(crate) struct LingeringBody {
     body: Option<Body>,
     since: Option<Instant>,
     tasks: UnboundedSender<BoxFuture<'static, ()>>,
@@ -29,12 +29,12 @@ pub(crate) struct Lingering {
 
 /// Response body in chunks of at most [`SEND_BYTES_MAX`]. h2 takes a chunk of any size at once; the request would
 /// then count as answered, and its connection as idle, while a slow client is still reading.
-pub(crate) struct Chunked {
+pub(crate) struct ChunkedBody {
     body: Body,
     rest: Bytes,
 }
 
-impl Lingering {
+impl LingeringBody {
     pub(crate) fn new(body: Body, tasks: UnboundedSender<BoxFuture<'static, ()>>) -> Self {
         Self { body: Some(body), since: None, tasks }
     }
@@ -46,7 +46,7 @@ impl Lingering {
     }
 }
 
-impl HttpBody for Lingering {
+impl HttpBody for LingeringBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -66,7 +66,7 @@ impl HttpBody for Lingering {
     }
 }
 
-impl Drop for Lingering {
+impl Drop for LingeringBody {
     fn drop(&mut self) {
         let Some(mut body) = self.body.take().filter(|it| !it.is_end_stream()) else { return };
         let drain = async move { while let Some(Ok(_)) = body.frame().await {} };
@@ -76,13 +76,13 @@ impl Drop for Lingering {
     }
 }
 
-impl Chunked {
+impl ChunkedBody {
     pub(crate) fn new(body: Body) -> Self {
         Self { body, rest: Bytes::new() }
     }
 }
 
-impl HttpBody for Chunked {
+impl HttpBody for ChunkedBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -117,7 +117,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_long_response_comes_in_chunks_and_keeps_its_length() {
-        let mut body = Chunked::new(vec![0; 2 * SEND_BYTES_MAX + 1].into());
+        let mut body = ChunkedBody::new(vec![0; 2 * SEND_BYTES_MAX + 1].into());
         for left in [2 * SEND_BYTES_MAX + 1, SEND_BYTES_MAX + 1, 1] {
             assert_eq!(
                 (body.size_hint().exact(), body.is_end_stream()),

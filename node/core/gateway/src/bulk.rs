@@ -33,7 +33,7 @@ const NDJSON: &str = "application/x-ndjson";
 const AT_ONCE: usize = 16;
 
 /// A request of many lines.
-pub(crate) struct Bulk {
+pub(crate) struct BulkRequest {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) endpoint: Arc<Endpoint>,
     pub(crate) arrival: Arrival,
@@ -46,7 +46,7 @@ pub(crate) struct Bulk {
 }
 
 /// The lines of a body that is still coming.
-struct Lines {
+struct BulkLines {
     body: BodyDataStream,
     /// Received bytes of an incomplete line.
     rest: BytesMut,
@@ -60,16 +60,16 @@ struct Lines {
 }
 
 /// A line with its number, from 1.
-type Line = (u64, Result<Bytes, Problem>);
+type BulkLine = (u64, Result<Bytes, Problem>);
 
 /// Whether a request has many lines.
 pub(crate) fn is_bulk(headers: &HeaderMap) -> bool {
     headers.get(header::CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(NDJSON.as_bytes()))
 }
 
-impl Lines {
+impl BulkLines {
     /// The next line that is not empty. After a problem there is none: it is unknown where one would begin.
-    async fn next(&mut self) -> Option<Line> {
+    async fn next(&mut self) -> Option<BulkLine> {
         while self.is_refused && self.read().await == Ok(true) {
             self.rest.clear();
         }
@@ -118,11 +118,11 @@ impl Lines {
     }
 }
 
-impl Bulk {
+impl BulkRequest {
     /// Answers each line of a body as if it had come alone.
     pub(crate) fn respond(self, body: Body) -> Response {
         let spool = ReplySpool::new(Arc::clone(&self.gateway.spooled_reply_bytes));
-        let lines = Lines {
+        let lines = BulkLines {
             body: body.into_data_stream(),
             rest: BytesMut::new(),
             bytes_max: self.gateway.body_bytes_max,
@@ -162,7 +162,7 @@ impl Bulk {
         response
     }
 
-    async fn answer(self: Arc<Self>, (number, line): Line) -> Bytes {
+    async fn answer(self: Arc<Self>, (number, line): BulkLine) -> Bytes {
         let served = match line {
             Ok(line) => self.serve(number, &line).await,
             Err(problem) => Err(problem),

@@ -31,9 +31,9 @@ pub enum Purpose {
 
 /// The certificates of hosts. Clones share them.
 #[derive(Clone, Default)]
-pub struct HostCertificates(Arc<Shared<Configs>>);
+pub struct HostCertificates(Arc<Shared<TlsConfigs>>);
 
-type Configs = BTreeMap<(String, Purpose), Arc<ServerConfig>>;
+type TlsConfigs = BTreeMap<(String, Purpose), Arc<ServerConfig>>;
 
 /// Reads the hosts that need a certificate. The part that serves them provides it.
 #[derive(Clone)]

@@ -11,8 +11,8 @@ use axum::response::Response;
 use entity::Problem;
 
 use crate::Gateway;
-use crate::adapter::{AdapterRequest, Handler, adapt};
-use crate::arrival::Claimed;
+use crate::adapter::{AdapterHandler, AdapterRequest, adapt};
+use crate::arrival::ClaimLabel;
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::{Arrival, Panicked, REQUEST_ID, caught};
 use crate::peer::Peer;
@@ -22,14 +22,14 @@ use crate::problem::{INTERNAL, respond};
 pub(crate) struct Claim {
     pub(crate) name: &'static str,
     pub(crate) recognises: fn(&Parts) -> bool,
-    pub(crate) handler: Handler,
+    pub(crate) handler: AdapterHandler,
 }
 
 /// An adapter for all requests to other hosts than this site.
 pub(crate) struct HostClaim {
     pub(crate) name: &'static str,
     pub(crate) is_claimed: Box<IsClaimed>,
-    pub(crate) handler: Handler,
+    pub(crate) handler: AdapterHandler,
 }
 
 type IsClaimed = dyn Fn(&str, &Request) -> bool + Send + Sync;
@@ -47,7 +47,7 @@ pub(crate) async fn divert(
     match claim {
         Some(claim) => {
             let mut response = Box::pin(adapt(claim.name, &claim.handler, gateway, request)).await;
-            response.extensions_mut().insert(Claimed(claim.name));
+            response.extensions_mut().insert(ClaimLabel(claim.name));
             response
         }
         None => next.run(request).await,

@@ -30,12 +30,12 @@ pub(crate) const SESSION_TOKEN_INVALID: ProblemClass =
     ProblemClass { status: 400, code: "session_token_invalid" };
 
 /// A request that has chosen less than strong consistency.
-pub(crate) struct Chosen {
+pub(crate) struct RequestedConsistency {
     pub(crate) reads: Reads,
     consistency: Consistency,
 }
 
-impl Chosen {
+impl RequestedConsistency {
     /// Parses the consistency headers. `None` means strong consistency.
     pub(crate) fn of(gateway: &Gateway, headers: &HeaderMap) -> Result<Option<Self>, Problem> {
         let [level, token, bound] = [LEVEL, SESSION, AGE_MAX].map(|it| only(headers, &it));

@@ -15,10 +15,10 @@ use entity::{Caller, Permission, Problem, ProblemClass, Refusal, Route};
 use serde_json::{Value, json};
 
 use crate::Gateway;
-use crate::adapter::{Adapter, AdapterRequest, Handler};
+use crate::adapter::{Adapter, AdapterHandler, AdapterRequest};
 use crate::admission::{Credentials, Entry, Pass};
-use crate::audit::Author;
-use crate::driver::Drive;
+use crate::audit::AuditActor;
+use crate::driver::RequestScope;
 use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::middleware::Arrival;
 use crate::part::Mount;
@@ -59,8 +59,13 @@ impl Gateway {
         };
         let user: ExternalId = user.parse().map_err(invalid)?;
         let Arrival { deadline, trace, .. } = entry.arrival;
-        let drive =
-            Drive { caller: Caller::Operator, key: None, deadline, trace, is_counted: false };
+        let drive = RequestScope {
+            caller: Caller::Operator,
+            key: None,
+            deadline,
+            trace,
+            is_counted: false,
+        };
         self.driver.run(&drive, |cx| Ok(Caller::Account(user.admitted(cx)?.user.0))).await
     }
 
@@ -120,7 +125,7 @@ impl AdapterRequest {
 /// Has an adapter serve a request for a user, and records that in the audit log.
 pub(crate) async fn adapt(
     name: &'static str,
-    handler: &Handler,
+    handler: &AdapterHandler,
     mut request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -129,7 +134,7 @@ pub(crate) async fn adapt(
     let (acts_for, address) = (entry.visitor.acts_for.as_deref(), entry.visitor.address);
     let caller = gateway.delegator(entry, acts_for.unwrap_or_default()).await?;
     let key = gateway.delegate_key(entry).await?;
-    let author = Author { key: key.as_deref(), acts_for, address, trace: entry.arrival.trace };
+    let author = AuditActor { key: key.as_deref(), acts_for, address, trace: entry.arrival.trace };
     let recording = if head.method.is_safe() {
         gateway.recorder.begin_read(author, (name, ""), PERMISSION, &input).await?
     } else {

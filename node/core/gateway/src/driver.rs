@@ -29,8 +29,8 @@ use crate::batcher::CommandBatcher;
 use crate::delivery::{ShardCount, await_delivery};
 use crate::idempotency::IdempotencyKey;
 use crate::idempotency_entity;
-use crate::in_place::{Begun, InPlace};
-use crate::keyed_run::Halt;
+use crate::in_place::{InPlace, StartedStep};
+use crate::keyed_run::RunAbort;
 use crate::passwords::Passwords;
 use crate::ports::Ports;
 use crate::problem::{Effect, INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
@@ -61,7 +61,7 @@ pub struct Driver {
 
 /// For whom an operation is driven. A request gets one at its admission; only a node's own work makes its own.
 #[derive(Clone, Debug)]
-pub struct Drive {
+pub struct RequestScope {
     /// The caller that entities see.
     pub caller: Caller,
     /// Makes a repeat get the first reply, without a second effect.
@@ -96,10 +96,10 @@ impl Driver {
     /// The problem of the operation, or of a step that failed.
     pub async fn run<T>(
         &self,
-        drive: &Drive,
+        drive: &RequestScope,
         mut operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Problem> {
-        let mut taken = Taken::default();
+        let mut taken = OperationProgress::default();
         let is_upgraded = self.is_upgraded(drive.deadline).await.ok_or_else(late)?;
         if let Some(key) = &drive.key
             && (key.has_token_ended || is_upgraded)
@@ -107,8 +107,8 @@ impl Driver {
             // Boxed: other requests need no room for it. A unique borrow, since the operation need not be `Sync`.
             match Box::pin(self.run_keyed(drive, key, &mut operation)).await {
                 Ok(reply) => return Ok(reply),
-                Err(Halt::Problem(problem)) => return Err(problem),
-                Err(Halt::NoCheckpoint) => taken.is_repeat = true,
+                Err(RunAbort::Problem(problem)) => return Err(problem),
+                Err(RunAbort::NoCheckpoint) => taken.is_repeat = true,
             }
         }
         let release =
@@ -145,10 +145,11 @@ impl Driver {
                     Err(Stop::Suspended) => in_place.end(&mut done).ok_or_else(not_finalized)?,
                 }
             };
-            let may_have_happened = taken.calls > 0 || matches!(begun, Begun::Left(Step::Call(_)));
+            let may_have_happened =
+                taken.calls > 0 || matches!(begun, StartedStep::Left(Step::Call(_)));
             let performed = match begun {
-                Begun::Running(running) => timeout_at(drive.deadline, running).await,
-                Begun::Left(step) => {
+                StartedStep::Running(running) => timeout_at(drive.deadline, running).await,
+                StartedStep::Left(step) => {
                     taken.only_recalls = taken.may_differ(&done);
                     timeout_at(drive.deadline, self.perform(drive, step, &mut taken)).await
                 }
@@ -173,13 +174,15 @@ impl Driver {
     /// Takes one step of a request without a key.
     pub(crate) async fn take_step(
         &self,
-        drive: &Drive,
+        drive: &RequestScope,
         step: Step,
         caught_up: &CaughtUp,
     ) -> Result<Done, Problem> {
         self.or_unsupported(match self.begin_step(drive, step, caught_up) {
-            Begun::Running(running) => running.await,
-            Begun::Left(step) => self.perform(drive, step, &mut Taken::default()).await,
+            StartedStep::Running(running) => running.await,
+            StartedStep::Left(step) => {
+                self.perform(drive, step, &mut OperationProgress::default()).await
+            }
         })
     }
 
@@ -209,17 +212,17 @@ impl Driver {
         }
     }
 
-    pub(crate) fn client_for(&self, drive: &Drive) -> Client {
+    pub(crate) fn client_for(&self, drive: &RequestScope) -> Client {
         self.client.traced(drive.trace).wanted_for(drive.deadline - Instant::now())
     }
 
     /// Begins a step whose result may be there at once.
     fn begin_step<'a>(
         &'a self,
-        drive: &'a Drive,
+        drive: &'a RequestScope,
         step: Step,
         caught_up: &'a CaughtUp,
-    ) -> Begun<'a> {
+    ) -> StartedStep<'a> {
         if !matches!(step, Step::Ask(_) | Step::Sign(_)) {
             caught_up.forget();
         }
@@ -227,7 +230,7 @@ impl Driver {
         let recent = |caller, requests| {
             async move { answered(client().ask_recent(caller, requests).await) }.boxed()
         };
-        Begun::Running(match step {
+        StartedStep::Running(match step {
             Step::Ask(requests) => async move {
                 answered(client().ask_after(caught_up, drive.caller.clone(), requests).await)
             }
@@ -250,11 +253,16 @@ impl Driver {
             | Step::VerifyPassword { .. }
             | Step::Secret
             | Step::Request
-            | Step::Pause(_) => return Begun::Left(step),
+            | Step::Pause(_) => return StartedStep::Left(step),
         })
     }
 
-    async fn perform(&self, drive: &Drive, step: Step, taken: &mut Taken) -> Result<Done, Problem> {
+    async fn perform(
+        &self,
+        drive: &RequestScope,
+        step: Step,
+        taken: &mut OperationProgress,
+    ) -> Result<Done, Problem> {
         if matches!(step, Step::Pause(_) | Step::HashPassword(_) | Step::VerifyPassword { .. }) {
             crate::scheduler::rest();
         }
@@ -315,9 +323,9 @@ impl Driver {
 
     async fn call(
         &self,
-        drive: &Drive,
+        drive: &RequestScope,
         mut request: Request,
-        taken: &mut Taken,
+        taken: &mut OperationProgress,
     ) -> Result<Outcome, Problem> {
         if let Some(key) = &drive.key
             && taken.names == 0
@@ -341,9 +349,9 @@ impl Driver {
     /// Names a request that may be repeated: each repeat gets the same id.
     async fn begin(
         &self,
-        drive: &Drive,
+        drive: &RequestScope,
         key: &IdempotencyKey,
-        taken: &mut Taken,
+        taken: &mut OperationProgress,
     ) -> Result<Id, Problem> {
         let name = Some(taken.name(key));
         let command = idempotency_entity::begin(key.scope);
@@ -360,7 +368,7 @@ impl Driver {
 
 /// How far an operation has come.
 #[derive(Debug, Default)]
-struct Taken {
+struct OperationProgress {
     /// Commands named by the key of the request.
     names: usize,
     /// Commands that had an outcome.
@@ -373,7 +381,7 @@ struct Taken {
     only_recalls: bool,
 }
 
-impl Taken {
+impl OperationProgress {
     /// Whether a repeat has asked anew, and so may be on another path than its first attempt.
     fn may_differ(&self, done: &[Done]) -> bool {
         self.is_repeat && done.iter().any(|it| matches!(it, Done::Answers(_) | Done::Reached(_)))

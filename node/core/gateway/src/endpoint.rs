@@ -13,16 +13,15 @@ use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 
 use crate::admission::Target;
-use crate::fields::{Fields, Shape, shape};
+use crate::fields::{ParameterType, RouteFields, shape};
 use crate::idempotency::{SentKey, fingerprint, fingerprint_at, sent_key};
-use crate::json;
 use crate::keys::{API_KEY_HEADER, is_key};
 use crate::limiter::Visitor;
 use crate::open_schemas::open;
 use crate::paging::Paging;
 use crate::problem::{BODY_UNEXPECTED, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD};
-use crate::query;
-use crate::versions::Versioned;
+use crate::versions::VersionFields;
+use crate::{json, query};
 
 /// The field that has the application's own fields.
 pub const CUSTOM: &str = "custom";
@@ -36,16 +35,16 @@ pub struct Endpoint {
     /// As its service declares it.
     pub route: Route,
     /// The fields of the route, those among them that are parts of the path included.
-    pub(crate) fields: Fields,
+    pub(crate) fields: RouteFields,
     /// What the schema says of the whole input, in a sentence or more.
     pub(crate) description: String,
     /// The schema of the reply; none when there is nothing to reply.
     pub(crate) reply: Option<Value>,
     /// What makes the `ETag` of its reply, if it has one.
-    pub(crate) versioned: Option<Versioned>,
+    pub(crate) versioned: Option<VersionFields>,
     /// Whether an application has declared it under `/v2`. The same path under `/v1` may then be another route.
     pub(crate) has_own_prefix: bool,
-    shapes: BTreeMap<String, Shape>,
+    shapes: BTreeMap<String, ParameterType>,
     paging: Option<Paging>,
     /// Whether its field [`CUSTOM`] is a [`Custom`]. An application may give the name to another type.
     takes_custom: bool,
@@ -54,7 +53,7 @@ pub struct Endpoint {
 impl Endpoint {
     /// Reads the schemas of a route. What they refer to is left with `generator`.
     pub(crate) fn new(route: Route, is_built_in: bool, generator: &mut SchemaGenerator) -> Self {
-        let (mut fields, description) = Fields::of(&route, generator);
+        let (mut fields, description) = RouteFields::of(&route, generator);
         let mut reply = (route.reply)(generator).to_value();
         open(&mut reply);
         let paging = Paging::of(&route, is_built_in, &fields, &reply);
@@ -239,10 +238,12 @@ impl Endpoint {
         let mut input = Input { path: BTreeMap::new(), fields };
         for (name, text) in parts {
             match self.shape(&name) {
-                Shape::Text => {
+                ParameterType::Text => {
                     input.path.insert(name, text);
                 }
-                shape @ (Shape::Integer | Shape::Number | Shape::Boolean) => {
+                shape @ (ParameterType::Integer
+                | ParameterType::Number
+                | ParameterType::Boolean) => {
                     let nothing = |_| NOT_FOUND.because(format!("There is no {name} {text:?}."));
                     let value = shape.value(&text).map_err(nothing)?;
                     input.fields.insert(name, value);
@@ -252,8 +253,8 @@ impl Endpoint {
         Ok(input)
     }
 
-    fn shape(&self, name: &str) -> Shape {
-        self.shapes.get(name).copied().unwrap_or(Shape::Text)
+    fn shape(&self, name: &str) -> ParameterType {
+        self.shapes.get(name).copied().unwrap_or(ParameterType::Text)
     }
 
     /// Where the fields of this route are.

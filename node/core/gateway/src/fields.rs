@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 /// The fields of a route.
 #[derive(Clone, Debug)]
-pub(crate) struct Fields {
+pub(crate) struct RouteFields {
     /// The schema of each field by name.
     pub(crate) properties: BTreeMap<String, Value>,
     /// Names of the fields that have to be there.
@@ -17,7 +17,7 @@ pub(crate) struct Fields {
 
 /// How the text of a parameter becomes JSON.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Shape {
+pub(crate) enum ParameterType {
     /// As a whole number.
     Integer,
     /// As any finite number.
@@ -28,7 +28,7 @@ pub(crate) enum Shape {
     Text,
 }
 
-impl Fields {
+impl RouteFields {
     /// Reads the schema of a route, and its description. What it refers to is left with `generator`.
     pub(crate) fn of(route: &Route, generator: &mut SchemaGenerator) -> (Self, String) {
         let mut schema = (route.fields)(generator);
@@ -47,15 +47,15 @@ impl Fields {
 }
 
 /// Which shape `schema` asks for; `definitions` holds what it may refer to.
-pub(crate) fn shape(schema: &Value, definitions: &Map<String, Value>) -> Shape {
+pub(crate) fn shape(schema: &Value, definitions: &Map<String, Value>) -> ParameterType {
     let shape_of = |it: &Value| shape(it, definitions);
     if let Some(name) = schema.get("$ref").and_then(Value::as_str) {
         let name = name.rsplit('/').next().unwrap_or(name);
-        return definitions.get(name).map_or(Shape::Text, shape_of);
+        return definitions.get(name).map_or(ParameterType::Text, shape_of);
     }
     // `Option` adds null to the types, or a branch for it.
     let branches = ["allOf", "anyOf", "oneOf"].iter().filter_map(|it| schema.get(it)?.as_array());
-    if let Some(found) = branches.flatten().map(shape_of).find(|it| *it != Shape::Text) {
+    if let Some(found) = branches.flatten().map(shape_of).find(|it| *it != ParameterType::Text) {
         return found;
     }
     let is = |name: &str| match schema.get("type") {
@@ -63,12 +63,15 @@ pub(crate) fn shape(schema: &Value, definitions: &Map<String, Value>) -> Shape {
         Some(Value::Array(types)) => types.iter().any(|it| it == name),
         _ => false,
     };
-    let shapes =
-        [("integer", Shape::Integer), ("number", Shape::Number), ("boolean", Shape::Boolean)];
-    shapes.into_iter().find(|it| is(it.0)).map_or(Shape::Text, |it| it.1)
+    let shapes = [
+        ("integer", ParameterType::Integer),
+        ("number", ParameterType::Number),
+        ("boolean", ParameterType::Boolean),
+    ];
+    shapes.into_iter().find(|it| is(it.0)).map_or(ParameterType::Text, |it| it.1)
 }
 
-impl Shape {
+impl ParameterType {
     /// Parses `text` in this shape; a mismatch is described in words.
     pub(crate) fn value(self, text: &str) -> Result<Value, &'static str> {
         match self {
@@ -102,18 +105,18 @@ mod tests {
         let definitions = json!({ "Offset": { "type": "integer" }, "Id": { "type": "string" } });
         let definitions = definitions.as_object().expect("an object");
         let cases = [
-            (json!({ "type": "integer", "minimum": 0 }), Shape::Integer),
-            (json!({ "type": ["integer", "null"] }), Shape::Integer),
-            (json!({ "type": "boolean" }), Shape::Boolean),
-            (json!({ "type": "string" }), Shape::Text),
-            (json!({ "$ref": "#/$defs/Offset" }), Shape::Integer),
-            (json!({ "$ref": "#/$defs/Id" }), Shape::Text),
-            (json!({ "$ref": "#/$defs/Gone" }), Shape::Text),
+            (json!({ "type": "integer", "minimum": 0 }), ParameterType::Integer),
+            (json!({ "type": ["integer", "null"] }), ParameterType::Integer),
+            (json!({ "type": "boolean" }), ParameterType::Boolean),
+            (json!({ "type": "string" }), ParameterType::Text),
+            (json!({ "$ref": "#/$defs/Offset" }), ParameterType::Integer),
+            (json!({ "$ref": "#/$defs/Id" }), ParameterType::Text),
+            (json!({ "$ref": "#/$defs/Gone" }), ParameterType::Text),
             (
                 json!({ "anyOf": [{ "$ref": "#/$defs/Offset" }, { "type": "null" }] }),
-                Shape::Integer,
+                ParameterType::Integer,
             ),
-            (json!(true), Shape::Text),
+            (json!(true), ParameterType::Text),
         ];
         for (schema, expected) in cases {
             assert_eq!(shape(&schema, definitions), expected, "{schema}");
@@ -123,22 +126,22 @@ mod tests {
     #[test]
     fn texts_become_values() {
         let cases = [
-            (Shape::Integer, "0", Some(json!(0))),
-            (Shape::Integer, "-7", Some(json!(-7))),
-            (Shape::Integer, "18446744073709551615", Some(json!(u64::MAX))),
-            (Shape::Integer, "18446744073709551616", None),
-            (Shape::Integer, "+1", None),
-            (Shape::Integer, "01", None),
-            (Shape::Integer, "-0", None),
-            (Shape::Integer, "1.0", None),
-            (Shape::Integer, "1e3", None),
-            (Shape::Integer, "", None),
-            (Shape::Number, "-1.5", Some(json!(-1.5))),
-            (Shape::Number, "NaN", None),
-            (Shape::Number, "1e999", None),
-            (Shape::Boolean, "true", Some(json!(true))),
-            (Shape::Boolean, "True", None),
-            (Shape::Text, "1", Some(json!("1"))),
+            (ParameterType::Integer, "0", Some(json!(0))),
+            (ParameterType::Integer, "-7", Some(json!(-7))),
+            (ParameterType::Integer, "18446744073709551615", Some(json!(u64::MAX))),
+            (ParameterType::Integer, "18446744073709551616", None),
+            (ParameterType::Integer, "+1", None),
+            (ParameterType::Integer, "01", None),
+            (ParameterType::Integer, "-0", None),
+            (ParameterType::Integer, "1.0", None),
+            (ParameterType::Integer, "1e3", None),
+            (ParameterType::Integer, "", None),
+            (ParameterType::Number, "-1.5", Some(json!(-1.5))),
+            (ParameterType::Number, "NaN", None),
+            (ParameterType::Number, "1e999", None),
+            (ParameterType::Boolean, "true", Some(json!(true))),
+            (ParameterType::Boolean, "True", None),
+            (ParameterType::Text, "1", Some(json!("1"))),
         ];
         for (shape, text, expected) in cases {
             assert_eq!(shape.value(text).ok(), expected, "{shape:?} {text}");

@@ -28,9 +28,9 @@ const SHED: &str = "shed";
 
 /// The outermost service of a node.
 #[derive(Clone)]
-struct Front(Arc<State>);
+struct FrontService(Arc<FrontState>);
 
-struct State {
+struct FrontState {
     gateway: Arc<Gateway>,
     claims: Vec<HostClaim>,
     /// The sections of the API without a route of the operator. Requests to the others are shed after routing.
@@ -57,8 +57,8 @@ pub(crate) fn before(
     };
     let sheddable = &sections(false) - &sections(true);
     let gateway = Arc::clone(gateway);
-    let state = State { gateway, claims, sheddable, path_claims, prefixes, routes };
-    Router::new().fallback_service(Front(Arc::new(state)))
+    let state = FrontState { gateway, claims, sheddable, path_claims, prefixes, routes };
+    Router::new().fallback_service(FrontService(Arc::new(state)))
 }
 
 /// The first name of a path of the API.
@@ -66,7 +66,7 @@ fn section(path: &str) -> Option<&str> {
     path.strip_prefix("/v2/")?.split('/').next()
 }
 
-impl Service<Request> for Front {
+impl Service<Request> for FrontService {
     type Response = Response;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Response, Infallible>>;

@@ -20,7 +20,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc;
 use tower_service::Service;
 
-use crate::bodies::Lingering;
+use crate::bodies::LingeringBody;
 use crate::connections::{Connection, HEAD_BYTES_MAX};
 use crate::keep_alive::KeepAlive;
 use crate::peer::Remote;
@@ -30,7 +30,7 @@ use crate::stream::{ClientStream, StreamState};
 const DISCARDED_BYTES_MAX: u64 = 1 << 20;
 
 /// State shared by the requests of one connection.
-struct Requests {
+struct Http1Connection {
     connection: Arc<Connection>,
     remote: Remote,
     router: Shared<Router>,
@@ -50,7 +50,7 @@ pub(crate) async fn serve<S>(
 {
     let (drains, mut draining) = mpsc::unbounded_channel();
     let (router, state) = (Shared::new(router), Arc::clone(&stream.state));
-    let requests = Arc::new(Requests { connection, remote, router, state, drains });
+    let requests = Arc::new(Http1Connection { connection, remote, router, state, drains });
     let service = service_fn(|request| respond(Arc::clone(&requests), request));
     let mut builder = Builder::new();
     builder.max_header_size(HEAD_BYTES_MAX);
@@ -76,7 +76,7 @@ pub(crate) async fn serve<S>(
 }
 
 fn respond(
-    requests: Arc<Requests>,
+    requests: Arc<Http1Connection>,
     request: Request<Incoming>,
 ) -> impl Future<Output = Result<Response<Body>, Infallible>> + Send + use<> {
     let body_bytes = request.body().size_hint().exact();
@@ -88,14 +88,14 @@ fn respond(
     let mut request = request.map(|body| match body_bytes {
         Some(0) => Body::empty(),
         Some(1..=DISCARDED_BYTES_MAX) if !expects_continue => {
-            Body::new(Lingering::new(Body::new(body), requests.drains.clone()).starting_now())
+            Body::new(LingeringBody::new(Body::new(body), requests.drains.clone()).starting_now())
         }
         _ => Body::new(body),
     });
     request.extensions_mut().insert(Arc::clone(&requests.connection));
     request.extensions_mut().insert(requests.remote);
     async move {
-        let Requests { connection, router, state, .. } = &*requests;
+        let Http1Connection { connection, router, state, .. } = &*requests;
         let hint = |headers: HeaderMap| {
             if takes_hints {
                 state.with(|it| it.queue_hint(&headers));

@@ -23,9 +23,9 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tower_service::Service;
 
-use crate::bodies::{Lingering, SEND_BYTES_MAX};
+use crate::bodies::{LingeringBody, SEND_BYTES_MAX};
 use crate::connections::{Connection, FINISH_MAX, HEAD_BYTES_MAX};
-use crate::http2_frames::{Received, reason, send};
+use crate::http2_frames::{Http2RequestBody, reason, send};
 use crate::keep_alive::KeepAlive;
 use crate::peer::Remote;
 
@@ -42,7 +42,7 @@ const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 2 * STREAM_WINDOW_BYTES;
 
 /// State shared by the streams of one connection.
-struct Streams {
+struct Http2Connection {
     connection: Arc<Connection>,
     remote: Remote,
     router: Router,
@@ -63,7 +63,8 @@ pub(crate) async fn serve<S>(
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let (tasks, mut arriving) = mpsc::unbounded_channel::<BoxFuture<'static, ()>>();
-    let streams = Arc::new(Streams { connection, remote, router, tasks, closing: Notify::new() });
+    let streams =
+        Arc::new(Http2Connection { connection, remote, router, tasks, closing: Notify::new() });
     let handshake = Builder::new()
         .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(u32::try_from(HEAD_BYTES_MAX).expect("some kilobytes"))
@@ -108,7 +109,7 @@ pub(crate) async fn serve<S>(
 /// curl ends an upload as soon as it sees the head of a refusal. The body is then shorter than its `Content-Length`, so h2
 /// resets the stream and drops what it has not sent. Such a refusal is therefore queued whole, by the task of the connection.
 async fn respond(
-    streams: Arc<Streams>,
+    streams: Arc<Http2Connection>,
     request: Request<RecvStream>,
     mut reply: SendResponse<Bytes>,
 ) {
@@ -161,7 +162,7 @@ async fn respond(
 /// Gives a request the extensions, headers and body that the router expects.
 fn prepare(
     mut request: Request<RecvStream>,
-    streams: &Streams,
+    streams: &Http2Connection,
     handle: Arc<Connection>,
 ) -> Request<Body> {
     request.extensions_mut().insert(handle);
@@ -175,7 +176,10 @@ fn prepare(
         if is_connect || stream.is_end_stream() {
             return Body::empty();
         }
-        Body::new(Lingering::new(Body::new(Received { stream, left_bytes }), streams.tasks.clone()))
+        Body::new(LingeringBody::new(
+            Body::new(Http2RequestBody { stream, left_bytes }),
+            streams.tasks.clone(),
+        ))
     })
 }
 

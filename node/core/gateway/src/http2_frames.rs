@@ -16,14 +16,14 @@ use h2::server::SendResponse;
 use h2::{Reason, RecvStream, SendStream};
 use hyper::body::{Frame, SizeHint};
 
-use crate::bodies::Chunked;
+use crate::bodies::ChunkedBody;
 
 /// Headers that a response must not have. Source: RFC 9113, 8.2.2.
 const OF_CONNECTION: [&str; 6] =
     ["connection", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"];
 
 /// The body of a request.
-pub(crate) struct Received {
+pub(crate) struct Http2RequestBody {
     pub(crate) stream: RecvStream,
     /// Remaining bytes of its `Content-Length`, which h2 enforces.
     pub(crate) left_bytes: Option<u64>,
@@ -43,12 +43,12 @@ pub(crate) async fn send(response: Response<Body>, mut reply: SendResponse<Bytes
     let Ok(mut stream) = reply.send_response(Response::from_parts(head, ()), is_empty) else {
         return reply.send_reset(Reason::INTERNAL_ERROR);
     };
-    if !is_empty && let Err(error) = send_body(Chunked::new(body), &mut stream).await {
+    if !is_empty && let Err(error) = send_body(ChunkedBody::new(body), &mut stream).await {
         stream.send_reset(error.reason().unwrap_or(Reason::INTERNAL_ERROR));
     }
 }
 
-async fn send_body(mut body: Chunked, stream: &mut SendStream<Bytes>) -> Result<(), h2::Error> {
+async fn send_body(mut body: ChunkedBody, stream: &mut SendStream<Bytes>) -> Result<(), h2::Error> {
     loop {
         let next = poll_fn(|cx| match stream.poll_reset(cx) {
             Poll::Ready(_) => Poll::Ready(Some(Err(Reason::CANCEL))),
@@ -87,7 +87,7 @@ fn date() -> HeaderValue {
     HeaderValue::try_from(httpdate::fmt_http_date(now)).expect("a date is ASCII")
 }
 
-impl HttpBody for Received {
+impl HttpBody for Http2RequestBody {
     type Data = Bytes;
     type Error = h2::Error;
 

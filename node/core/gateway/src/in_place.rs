@@ -15,7 +15,7 @@ use tasks::Shared;
 const STEPS_MAX: usize = 12;
 
 /// A step that was handed to the driver.
-pub(crate) enum Begun<'a> {
+pub(crate) enum StartedStep<'a> {
     /// It is under way.
     Running(BoxFuture<'a, Result<Done, Problem>>),
     /// It is not for a [`Performer`].
@@ -24,20 +24,20 @@ pub(crate) enum Begun<'a> {
 
 /// The new steps of one run of an operation.
 pub(crate) struct InPlace<'a, 'b> {
-    begin: &'b (dyn Fn(Step) -> Begun<'a> + Sync),
+    begin: &'b (dyn Fn(Step) -> StartedStep<'a> + Sync),
     done: [OnceLock<Done>; STEPS_MAX],
     /// How many steps the operation has left.
     left: usize,
-    unfinished: Shared<Option<Begun<'a>>>,
+    unfinished: Shared<Option<StartedStep<'a>>>,
 }
 
 impl<'a, 'b> InPlace<'a, 'b> {
-    pub(crate) fn new(begin: &'b (dyn Fn(Step) -> Begun<'a> + Sync), left: usize) -> Self {
+    pub(crate) fn new(begin: &'b (dyn Fn(Step) -> StartedStep<'a> + Sync), left: usize) -> Self {
         Self { begin, done: Default::default(), left, unfinished: Shared::new(None) }
     }
 
     /// Appends the results to `done`, and returns the step that has suspended the run.
-    pub(crate) fn end(self, done: &mut Vec<Done>) -> Option<Begun<'a>> {
+    pub(crate) fn end(self, done: &mut Vec<Done>) -> Option<StartedStep<'a>> {
         done.extend(self.done.into_iter().map_while(OnceLock::into_inner));
         self.unfinished.with(Option::take)
     }
@@ -46,7 +46,7 @@ impl<'a, 'b> InPlace<'a, 'b> {
 impl Performer for InPlace<'_, '_> {
     fn begin(&self, step: Step) -> Option<&Done> {
         let mut begun = (self.begin)(step);
-        if let Begun::Running(running) = &mut begun
+        if let StartedStep::Running(running) = &mut begun
             && let Some(free) = self.done.iter().take(self.left).find(|it| it.get().is_none())
         {
             match running.now_or_never() {

@@ -24,7 +24,7 @@ pub fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
         let detail = format!("Objects and arrays may be nested {DEPTH_MAX} deep.");
         return Err(JSON_TOO_DEEP.because(detail));
     }
-    let Strict(value) = serde_json::from_slice(body)
+    let StrictJson(value) = serde_json::from_slice(body)
         .map_err(|error| MALFORMED_JSON.because(format!("The body is not valid JSON: {error}.")))?;
     match value {
         Value::Object(fields) => Ok(fields),
@@ -71,17 +71,17 @@ fn skip_string(bytes: &mut std::slice::Iter<'_, u8>) {
 }
 
 /// A value none of whose objects names a field twice.
-struct Strict(Value);
+struct StrictJson(Value);
 
-impl<'de> Deserialize<'de> for Strict {
+impl<'de> Deserialize<'de> for StrictJson {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_any(Reader).map(Self)
+        from.deserialize_any(StrictJsonVisitor).map(Self)
     }
 }
 
-struct Reader;
+struct StrictJsonVisitor;
 
-impl<'de> Visitor<'de> for Reader {
+impl<'de> Visitor<'de> for StrictJsonVisitor {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -118,7 +118,7 @@ impl<'de> Visitor<'de> for Reader {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<Value, A::Error> {
         let mut items = Vec::new();
-        while let Some(Strict(item)) = from.next_element()? {
+        while let Some(StrictJson(item)) = from.next_element()? {
             items.push(item);
         }
         Ok(Value::Array(items))
@@ -130,7 +130,7 @@ impl<'de> Visitor<'de> for Reader {
             if fields.contains_key(&name) {
                 return Err(A::Error::custom(format!("duplicate field {name:?}")));
             }
-            let Strict(value) = from.next_value()?;
+            let StrictJson(value) = from.next_value()?;
             fields.insert(name, value);
         }
         Ok(Value::Object(fields))

@@ -23,18 +23,18 @@ use tokio::time::timeout_at;
 
 use crate::authentication::token_invalid;
 use crate::checkpoint::{Checkpoint, StepResult, StoredStep, signature};
-use crate::driver::{Drive, Driver, after, not_repeatable, too_late, too_many_steps};
+use crate::driver::{Driver, RequestScope, after, not_repeatable, too_late, too_many_steps};
 use crate::idempotency::{IdempotencyKey, is_final, read_refusal, write_refusal};
 use crate::idempotency_entity::{begin, begin_beside, keep};
 
 /// Why a run ends without a reply.
-pub(crate) enum Halt {
+pub(crate) enum RunAbort {
     Problem(Problem),
     /// The first attempt came before the cluster had checkpoints.
     NoCheckpoint,
 }
 
-impl From<Problem> for Halt {
+impl From<Problem> for RunAbort {
     fn from(problem: Problem) -> Self {
         Self::Problem(problem)
     }
@@ -44,7 +44,7 @@ impl From<Problem> for Halt {
 struct KeyedRun<'a> {
     driver: &'a Driver,
     /// Without the key.
-    drive: Drive,
+    drive: RequestScope,
     key: IdempotencyKey,
     attempt: u64,
     caught_up: CaughtUp,
@@ -75,10 +75,10 @@ impl Driver {
     /// Runs an operation, or replays the earlier attempts under its key.
     pub(crate) async fn run_keyed<T, F: Fn(&mut Operating<'_>) -> Result<T, Stop>>(
         &self,
-        drive: &Drive,
+        drive: &RequestScope,
         key: &IdempotencyKey,
         operation: &mut F,
-    ) -> Result<T, Halt> {
+    ) -> Result<T, RunAbort> {
         let mut run = KeyedRun::new(self, drive, key);
         run.open().await.map_err(|it| run.explain(it))?;
         // It ends: each round takes a step or uses a name, and every name but the last has a step.
@@ -103,10 +103,10 @@ impl Driver {
 }
 
 impl<'a> KeyedRun<'a> {
-    fn new(driver: &'a Driver, drive: &Drive, key: &IdempotencyKey) -> Self {
+    fn new(driver: &'a Driver, drive: &RequestScope, key: &IdempotencyKey) -> Self {
         Self {
             driver,
-            drive: Drive { caller: drive.caller.clone(), key: None, ..*drive },
+            drive: RequestScope { caller: drive.caller.clone(), key: None, ..*drive },
             key: key.clone(),
             attempt: u64::from_le_bytes(driver.ports.bytes()),
             caught_up: CaughtUp::default(),
@@ -121,18 +121,18 @@ impl<'a> KeyedRun<'a> {
     }
 
     /// Finds the key of a visitor, and the first attempt of a request whose token has ended.
-    async fn open(&mut self) -> Result<(), Halt> {
+    async fn open(&mut self) -> Result<(), RunAbort> {
         let deadline = self.drive.deadline;
         let opening = async {
             if let Some(own) = self.key.of_visitor() {
                 // Before there were checkpoints, visitors shared their keys.
                 match self.recall(self.origin()).await {
-                    Err(Halt::Problem(it)) if it.class == Failure::KeyReused.class() => {}
+                    Err(RunAbort::Problem(it)) if it.class == Failure::KeyReused.class() => {}
                     recalled => drop(recalled?),
                 }
                 self.key = own;
             } else if self.key.has_token_ended && !self.recall(self.origin()).await? {
-                return Err(Halt::from(token_invalid()));
+                return Err(RunAbort::from(token_invalid()));
             }
             Ok(())
         };
@@ -140,7 +140,7 @@ impl<'a> KeyedRun<'a> {
     }
 
     /// Gets the result of the next step, or goes back to the results of an earlier attempt.
-    async fn advance(&mut self, step: Option<Step>) -> Result<(), Halt> {
+    async fn advance(&mut self, step: Option<Step>) -> Result<(), RunAbort> {
         let step = step.ok_or_else(not_finalized)?;
         if self.done.len() >= STEPS_MAX {
             return Err(too_many_steps().into());
@@ -163,7 +163,7 @@ impl<'a> KeyedRun<'a> {
         &mut self,
         problem: Option<ProblemClass>,
         gathered: Vec<Gathered>,
-    ) -> Result<bool, Halt> {
+    ) -> Result<bool, RunAbort> {
         if !self.replayed.is_empty() {
             return Err(not_repeatable().into());
         }
@@ -192,7 +192,7 @@ impl<'a> KeyedRun<'a> {
         Ok(true)
     }
 
-    async fn replay(&mut self, step: Step, stored: StoredStep) -> Result<(), Halt> {
+    async fn replay(&mut self, step: Step, stored: StoredStep) -> Result<(), RunAbort> {
         let StoredStep { signature: first, result } = stored;
         if first != signature(&step) {
             return Err(not_repeatable().into());
@@ -225,7 +225,7 @@ impl<'a> KeyedRun<'a> {
     }
 
     /// Takes a step that no known checkpoint has.
-    async fn take(&mut self, step: Step) -> Result<(), Halt> {
+    async fn take(&mut self, step: Step) -> Result<(), RunAbort> {
         let signature = signature(&step);
         if let Step::Call(request) = step {
             if self.needs_home() && !self.key.is_home_of(&request.to) {
@@ -250,7 +250,7 @@ impl<'a> KeyedRun<'a> {
         // An earlier attempt may have got past this step.
         match self.recall(self.origin()).await {
             Ok(true) => Ok(()),
-            Ok(false) | Err(Halt::Problem(_)) => Err(problem.into()),
+            Ok(false) | Err(RunAbort::Problem(_)) => Err(problem.into()),
             Err(halt) => Err(halt),
         }
     }
@@ -261,7 +261,7 @@ impl<'a> KeyedRun<'a> {
         carrier: Request,
         signature: u64,
         problem: Problem,
-    ) -> Result<(), Halt> {
+    ) -> Result<(), RunAbort> {
         let step = StoredStep { signature, result: StepResult::Refused(write_refusal(&problem)) };
         match self.store(carrier, Some(step), true).await? {
             Some(_) => Err(problem.into()),
@@ -275,7 +275,7 @@ impl<'a> KeyedRun<'a> {
     }
 
     /// Sends a command of the operation under the next name.
-    async fn call(&mut self, request: Request, signature: u64) -> Result<(), Halt> {
+    async fn call(&mut self, request: Request, signature: u64) -> Result<(), RunAbort> {
         // Stored answers must not outlast a revocation, unless the request has already begun to take effect.
         if self.is_denied && self.calls() == 0 {
             let is_known = self.recall(request).await?;
@@ -288,10 +288,10 @@ impl<'a> KeyedRun<'a> {
         match self.store(request, Some(step), false).await {
             Ok(Some(outcome)) => self.push_outcome(is_for_account, outcome),
             Ok(None) => {}
-            Err(Halt::Problem(problem)) if is_refusal(&problem) => {
+            Err(RunAbort::Problem(problem)) if is_refusal(&problem) => {
                 return self.refuse(begin_beside(&to), signature, problem).await;
             }
-            Err(Halt::Problem(problem)) if self.driver.is_unsupported(&problem) => {
+            Err(RunAbort::Problem(problem)) if self.driver.is_unsupported(&problem) => {
                 self.done.push(Done::Unsupported);
                 // A repeat may find the command supported. At the home it then finds the next checkpoint under this
                 // name. Elsewhere it executes the command, so the name must not go to another one.
@@ -312,7 +312,7 @@ impl<'a> KeyedRun<'a> {
         command: Request,
         step: Option<StoredStep>,
         is_last: bool,
-    ) -> Result<Option<Outcome>, Halt> {
+    ) -> Result<Option<Outcome>, RunAbort> {
         if self.key.has_token_ended {
             let is_known = self.recall(command).await?;
             return if is_known { Ok(None) } else { Err(self.incomplete().into()) };
@@ -335,9 +335,9 @@ impl<'a> KeyedRun<'a> {
 
     /// Restores the checkpoint of the next name, if the slot of `command` has one. Nothing is executed or stored: names
     /// are looked up before commands are read, and an empty one cannot be read.
-    async fn recall(&mut self, command: Request) -> Result<bool, Halt> {
+    async fn recall(&mut self, command: Request) -> Result<bool, RunAbort> {
         match self.send(Request { body: Bytes::new(), ..command }, None).await {
-            Answer::Outcome(_) => Err(Halt::NoCheckpoint),
+            Answer::Outcome(_) => Err(RunAbort::NoCheckpoint),
             Answer::Failure(Failure::Repeated(first)) => self.restore(*first).map(|()| true),
             // These meet only what is new.
             Answer::Failure(Failure::Malformed | Failure::StorageFull | Failure::TooManyKeys) => {
@@ -356,10 +356,10 @@ impl<'a> KeyedRun<'a> {
     }
 
     /// Replaces the unstored steps by those of an earlier attempt.
-    fn restore(&mut self, first: FirstCommand) -> Result<(), Halt> {
+    fn restore(&mut self, first: FirstCommand) -> Result<(), RunAbort> {
         let FirstCommand { checkpoint, outcome } = first;
         if checkpoint.is_empty() {
-            return Err(Halt::NoCheckpoint);
+            return Err(RunAbort::NoCheckpoint);
         }
         let Checkpoint { token, mut steps, is_last, .. } =
             Checkpoint::decode(&checkpoint).map_err(|_layout| not_repeatable())?;
@@ -435,13 +435,13 @@ impl<'a> KeyedRun<'a> {
     }
 
     /// Why the run has ended, as its client may know it.
-    fn explain(&self, halt: Halt) -> Halt {
+    fn explain(&self, halt: RunAbort) -> RunAbort {
         match halt {
-            Halt::Problem(it) if !self.is_unauthorized() || it.class.status >= 500 => {
+            RunAbort::Problem(it) if !self.is_unauthorized() || it.class.status >= 500 => {
                 after(it, self.calls()).into()
             }
-            Halt::NoCheckpoint if !self.key.has_token_ended => Halt::NoCheckpoint,
-            Halt::Problem(_) | Halt::NoCheckpoint => token_invalid().into(),
+            RunAbort::NoCheckpoint if !self.key.has_token_ended => RunAbort::NoCheckpoint,
+            RunAbort::Problem(_) | RunAbort::NoCheckpoint => token_invalid().into(),
         }
     }
 }

@@ -15,7 +15,7 @@ const SECONDS: [f64; 12] =
     [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
 
 /// Reads metrics when they are scraped.
-type Source = Arc<dyn Fn() -> Vec<MetricFamily> + Send + Sync>;
+type MetricsSource = Arc<dyn Fn() -> Vec<MetricFamily> + Send + Sync>;
 
 /// The metrics of requests.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub struct Metrics {
     registry: Registry,
     /// The names of the metrics in the registry.
     names: Shared<Vec<String>>,
-    sources: Shared<Vec<Source>>,
+    sources: Shared<Vec<MetricsSource>>,
     requests: IntCounterVec,
     seconds: HistogramVec,
     /// The counters that are reported to other nodes.

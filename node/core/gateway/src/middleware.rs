@@ -13,7 +13,7 @@ use futures::{FutureExt, TryFutureExt};
 use crate::Gateway;
 pub use crate::arrival::{Arrival, Outcome, Untraced, Waited};
 use crate::claim::{Claim, divert};
-use crate::consistency::Chosen;
+use crate::consistency::RequestedConsistency;
 use crate::cors::{cors, is_cookie_valid};
 use crate::limiter::{Visitor, is_of_console};
 use crate::peer::{Peer, Remote};
@@ -74,7 +74,8 @@ async fn admit<F: Future<Output = Response>>(
     let visitor = Visitor::new(&peer, request.headers());
     request.extensions_mut().insert(peer);
     request.extensions_mut().insert(visitor.clone());
-    let chosen = check(request.headers()).and_then(|()| Chosen::of(gateway, request.headers()));
+    let chosen = check(request.headers())
+        .and_then(|()| RequestedConsistency::of(gateway, request.headers()));
     let lacks_tls = !gateway.plain_networks.admits(&visitor);
     let (chosen, admitted) = match chosen {
         Ok(_) if lacks_tls && leads_to_password(request.headers()) => (None, Err(tls_required())),

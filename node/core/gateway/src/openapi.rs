@@ -15,7 +15,7 @@ use serde_json::{Map, Value, json};
 use crate::endpoint::Endpoint;
 use crate::generators::{simplify_operations, simplify_schemas};
 use crate::idempotency::KEY_CHARS_MAX;
-use crate::keys::Declarations;
+use crate::keys::ScopeDeclarations;
 use crate::open_schemas::open_definitions;
 use crate::paging::{CURSOR, ITEMS, NEXT};
 use crate::prefix::stable;
@@ -194,7 +194,7 @@ fn operation(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Value {
         crate::delegation::describe(&mut operation);
     }
     if let Some(permission) = &route.permission {
-        Declarations::describe(permission, route.method.name(), &mut operation);
+        ScopeDeclarations::describe(permission, route.method.name(), &mut operation);
     }
     operation
 }

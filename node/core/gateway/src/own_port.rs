@@ -13,7 +13,7 @@ use crate::connections::{Connection, ConnectionTracker};
 use crate::part::{Mount, OpenError};
 use crate::safety::Safety;
 use crate::server::{RENEW_PERIOD, accept, listen};
-use crate::tls::{Greeted, Tls};
+use crate::tls::{AcceptedTls, Tls};
 
 /// A port that a part asks for.
 #[derive(Clone, Copy, Debug)]
@@ -135,8 +135,8 @@ where
             () = connection.ended() => return,
         };
         let stream: Box<dyn Stream> = match greeted {
-            Ok(Ok(Greeted::Plain(stream))) => Box::new(stream),
-            Ok(Ok(Greeted::Secured(stream))) => stream,
+            Ok(Ok(AcceptedTls::Plain(stream))) => Box::new(stream),
+            Ok(Ok(AcceptedTls::Secured(stream))) => stream,
             Ok(Err(error)) => return tracing::debug!(%from, %error, "client handshake failed"),
             Err(_late) => return tracing::debug!(%from, "client handshake timed out"),
         };

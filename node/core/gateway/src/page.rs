@@ -17,7 +17,7 @@ use crate::admission::{Credentials, Pass};
 use crate::compression::Compression;
 use crate::middleware::Untraced;
 use crate::openapi::security;
-use crate::paging::{Paging, Wanted};
+use crate::paging::{PageSelection, Paging};
 use crate::part::Mount;
 use crate::problem::{
     DUPLICATE_PARAMETER, INTERNAL, INVALID_INPUT, MALFORMED_QUERY, late, respond,
@@ -132,7 +132,7 @@ impl Mount<'_> {
 
 /// Cuts the response of a list to what a query string asks for.
 async fn cut(list: &str, query: &str, response: Response) -> Result<Response, Problem> {
-    let wanted = Wanted::in_query(query)?;
+    let wanted = PageSelection::in_query(query)?;
     let (head, body) = response.into_parts();
     let unread = |error| INTERNAL.because(format!("The list was not read: {error}"));
     let whole = to_bytes(body, usize::MAX).await.map_err(unread)?;

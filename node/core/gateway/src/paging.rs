@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value, json};
 
-use crate::fields::{Fields, Shape};
+use crate::fields::{ParameterType, RouteFields};
 use crate::problem::INVALID_INPUT;
 use crate::query;
 
@@ -38,14 +38,14 @@ pub(crate) const NEXT: &str = "next";
 pub(crate) struct Paging {
     /// The field of the reply that has the items.
     items: String,
-    source: Source,
+    source: PagingSource,
     /// Whether a reply that is not cut gets `"next": null`.
     adds_next: bool,
 }
 
 /// What a service answers.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Source {
+enum PagingSource {
     /// All of the list.
     Whole,
     /// Its first items, as many as `limit` says.
@@ -56,7 +56,7 @@ enum Source {
 
 /// The part of a list that a client wants.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Wanted {
+pub(crate) struct PageSelection {
     pub(crate) limit: Option<PageLimit>,
     pub(crate) cursor: Option<Id>,
 }
@@ -64,7 +64,7 @@ pub(crate) struct Wanted {
 impl Paging {
     /// For a field that has all of a list.
     pub(crate) fn whole(items: &str) -> Self {
-        Self { items: items.to_owned(), source: Source::Whole, adds_next: items == ITEMS }
+        Self { items: items.to_owned(), source: PagingSource::Whole, adds_next: items == ITEMS }
     }
 
     /// None if the route is no list, or makes its pages itself. Only in a built-in route does `items` alone make a
@@ -72,16 +72,16 @@ impl Paging {
     pub(crate) fn of(
         route: &Route,
         is_built_in: bool,
-        fields: &Fields,
+        fields: &RouteFields,
         reply: &Value,
     ) -> Option<Self> {
         let takes = |name| fields.properties.contains_key(name);
         let source = match (takes(LIMIT), takes(CURSOR)) {
             _ if route.method != Method::Get || route.form != ReplyForm::Json => return None,
             (true, true) => return None,
-            (true, false) => Source::Top,
-            (false, true) => Source::Fixed(route.item_cursor?),
-            (false, false) => Source::Whole,
+            (true, false) => PagingSource::Top,
+            (false, true) => PagingSource::Fixed(route.item_cursor?),
+            (false, false) => PagingSource::Whole,
         };
         let has_items = is_built_in && reply["properties"][ITEMS]["type"] == "array";
         let items = if has_items { ITEMS } else { list_in(reply)? };
@@ -95,13 +95,13 @@ impl Paging {
             let about = format!("Most items wanted: 1 to {PAGE_ITEMS_MAX}, {all} when not given.");
             (LIMIT.to_owned(), schema::<PageLimit>(&about))
         };
-        if let Source::Fixed(_) = self.source {
+        if let PagingSource::Fixed(_) = self.source {
             return vec![limit("as many as a page has")];
         }
         reply["properties"][NEXT] =
             schema::<Option<Id>>("Where to go on (`cursor`), when there are more.");
         let cursor = (CURSOR.to_owned(), schema::<Id>("The `next` of the page before."));
-        if self.source == Source::Top { vec![cursor] } else { vec![cursor, limit("all")] }
+        if self.source == PagingSource::Top { vec![cursor] } else { vec![cursor, limit("all")] }
     }
 
     /// Runs the route, and cuts its reply.
@@ -126,13 +126,13 @@ impl Paging {
     }
 
     /// Takes the fields of the gateway out of an input, and leaves those of the service.
-    fn take(&self, input: &mut Cow<'_, Input>) -> Result<Wanted, Problem> {
+    fn take(&self, input: &mut Cow<'_, Input>) -> Result<PageSelection, Problem> {
         let mut take = |name: &str| {
             input.fields.contains_key(name).then(|| input.to_mut().fields.remove(name)).flatten()
         };
-        let is_ours = matches!(self.source, Source::Whole | Source::Top);
-        let mut wanted = Wanted::of(take(LIMIT), if is_ours { take(CURSOR) } else { None })?;
-        if self.source == Source::Top {
+        let is_ours = matches!(self.source, PagingSource::Whole | PagingSource::Top);
+        let mut wanted = PageSelection::of(take(LIMIT), if is_ours { take(CURSOR) } else { None })?;
+        if self.source == PagingSource::Top {
             let limit = *wanted.limit.get_or_insert_default();
             // One more tells whether the page is the last one.
             let count = wanted.position().saturating_add(limit.items() + 1);
@@ -148,7 +148,7 @@ impl Paging {
     }
 
     /// The reply with the items that are wanted, as they are written, and with `next`.
-    pub(crate) fn cut(&self, reply: &[u8], wanted: Wanted) -> Box<RawValue> {
+    pub(crate) fn cut(&self, reply: &[u8], wanted: PageSelection) -> Box<RawValue> {
         let mut reply: BTreeMap<String, &RawValue> =
             serde_json::from_slice(reply).expect("a list answers with an object");
         let items: Vec<&RawValue> = serde_json::from_str(reply[&self.items].get())
@@ -156,8 +156,10 @@ impl Paging {
         let start = wanted.start(&items);
         let end = wanted.limit.map_or(items.len(), |it| items.len().min(start + it.items()));
         let next = items.get(end).map(|behind| match self.source {
-            Source::Whole | Source::Top => json!(Id((end as u128) << 64 | digest(behind))),
-            Source::Fixed(cursor) => {
+            PagingSource::Whole | PagingSource::Top => {
+                json!(Id((end as u128) << 64 | digest(behind)))
+            }
+            PagingSource::Fixed(cursor) => {
                 items[end - 1].get().parse::<Value>().expect("it is JSON")[cursor].take()
             }
         });
@@ -187,7 +189,7 @@ fn raw<T: Serialize + ?Sized>(value: &T) -> Box<RawValue> {
     to_raw_value(value).expect("it is plain data")
 }
 
-impl Wanted {
+impl PageSelection {
     fn of(limit: Option<Value>, cursor: Option<Value>) -> Result<Self, Problem> {
         Ok(Self { limit: field(LIMIT, limit)?, cursor: field(CURSOR, cursor)? })
     }
@@ -195,7 +197,7 @@ impl Wanted {
     /// What a query string says.
     pub(crate) fn in_query(query: &str) -> Result<Self, Problem> {
         let mut parameters = query::parameters(query)?;
-        let number = |it: String| Shape::Integer.value(&it).unwrap_or(Value::String(it));
+        let number = |it: String| ParameterType::Integer.value(&it).unwrap_or(Value::String(it));
         Self::of(parameters.remove(LIMIT).map(number), parameters.remove(CURSOR).map(Value::String))
     }
 
@@ -250,7 +252,7 @@ mod tests {
     use super::*;
 
     fn page(paging: &Paging, reply: &Value, cursor: &Value) -> Value {
-        let wanted = Wanted::of(Some(2.into()), Some(cursor.clone())).unwrap();
+        let wanted = PageSelection::of(Some(2.into()), Some(cursor.clone())).unwrap();
         paging.cut(reply.to_string().as_bytes(), wanted).get().parse().unwrap()
     }
 
@@ -281,7 +283,8 @@ mod tests {
 
     #[test]
     fn a_page_of_a_fixed_size_goes_on_behind_its_last_item() {
-        let paging = Paging { items: "all".into(), source: Source::Fixed("id"), adds_next: false };
+        let paging =
+            Paging { items: "all".into(), source: PagingSource::Fixed("id"), adds_next: false };
         let cases =
             [(3, None, Some(2)), (3, Some(3), Some(2)), (2, Some(2), Some(2)), (2, None, None)];
         for (count, own, next) in cases {

@@ -18,11 +18,11 @@ use runtime::supervisor::panic_text;
 use tokio::sync::watch;
 
 use crate::Gateway;
-use crate::adapter::{Adapter, AdapterRequest, Handler, adapt};
+use crate::adapter::{Adapter, AdapterHandler, AdapterRequest, adapt};
 use crate::claim::{Claim, HostClaim};
 use crate::connections::ConnectionTracker;
 use crate::job_runner::Worker;
-use crate::keys::Declarations;
+use crate::keys::ScopeDeclarations;
 use crate::openapi::Description;
 use crate::site::Site;
 use crate::status::Figures;
@@ -48,9 +48,9 @@ pub trait Part: Sized + 'static {
 }
 
 /// A part whose settings have been read.
-pub struct Configured(pub(crate) Box<Open>);
+pub struct Configured(pub(crate) Box<OpenPartFn>);
 
-type Open = dyn FnOnce(&mut Mount<'_>) -> Result<(), OpenError>;
+type OpenPartFn = dyn FnOnce(&mut Mount<'_>) -> Result<(), OpenError>;
 
 /// Why a part does not open.
 #[derive(Debug, thiserror::Error)]
@@ -89,7 +89,7 @@ pub struct Mount<'a> {
     pub workers: Vec<Worker>,
     /// Answers a request that has no route, if it can.
     pub fallback: fn(&Request, &Site) -> Option<Response>,
-    pub(crate) declarations: Declarations,
+    pub(crate) declarations: ScopeDeclarations,
     pub(crate) routes: Router,
     /// The first route that was refused.
     pub(crate) route_error: Option<OpenError>,
@@ -205,7 +205,7 @@ impl Mount<'_> {
 /// An adapter's function: of its state, a request, and the body.
 pub type Serve<S, F> = fn(Arc<S>, AdapterRequest, Body) -> F;
 
-fn handler<S, F>(state: &Arc<S>, serve: Serve<S, F>) -> Handler
+fn handler<S, F>(state: &Arc<S>, serve: Serve<S, F>) -> AdapterHandler
 where
     S: Send + Sync + 'static,
     F: Future<Output = Result<Response, Problem>> + Send + 'static,

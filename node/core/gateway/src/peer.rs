@@ -1,6 +1,6 @@
 //! Client of a request, as seen behind trusted proxies.
 //!
-//! A proxy names the client in `Forwarded` (RFC 7239), or in `X-Forwarded-For`, `-Proto` and `-Host`. Each
+//! A proxy names the client in `ForwardReason` (RFC 7239), or in `X-Forwarded-For`, `-Proto` and `-Host`. Each
 //! proxy adds its element at the right end, so the elements are read from there, and only as long as trusted
 //! proxies wrote them: what stands further left is a claim of the client.
 
@@ -95,12 +95,12 @@ impl Peer {
     }
 }
 
-/// What proxies say in `Forwarded`, the nearest one first.
+/// What proxies say in `ForwardReason`, the nearest one first.
 fn standard_hops(headers: &HeaderMap) -> impl Iterator<Item = Hop<'_>> {
     elements(headers, FORWARDED).map(|it| standard_hop(it).unwrap_or_default())
 }
 
-/// Reads an element of `Forwarded`: `for=192.0.2.1;proto=https;host=example.com`. None if it is malformed or
+/// Reads an element of `ForwardReason`: `for=192.0.2.1;proto=https;host=example.com`. None if it is malformed or
 /// says something twice.
 fn standard_hop(element: &str) -> Option<Hop<'_>> {
     let mut hop = Hop::default();

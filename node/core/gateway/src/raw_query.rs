@@ -5,7 +5,7 @@
 
 /// Where in its requests a connection is.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) enum Position {
+pub(crate) enum RequestScanState {
     /// Before a request line, where empty lines are skipped.
     #[default]
     Start,
@@ -21,7 +21,7 @@ pub(crate) enum Position {
     Unknown,
 }
 
-impl Position {
+impl RequestScanState {
     /// Moves over bytes that were read. Returns what replaces them, if anything has to be encoded.
     pub(crate) fn advance(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
         let (mut encoded, mut copied) = (Vec::new(), 0);
@@ -79,7 +79,7 @@ mod tests {
     const RAW: &str = "\r\nPUT /\"?a=\"<b>\" HTTP/1.1\r\nA: ?\"\r\n\r\n";
     const ENCODED: &str = "\r\nPUT /\"?a=%22%3Cb%3E%22 HTTP/1.1\r\nA: ?\"\r\n\r\n";
 
-    fn read(position: &mut Position, text: &str, step: usize) -> String {
+    fn read(position: &mut RequestScanState, text: &str, step: usize) -> String {
         let pieces = text.as_bytes().chunks(step);
         let bytes = pieces.flat_map(|it| position.advance(it).unwrap_or_else(|| it.to_vec()));
         String::from_utf8(bytes.collect()).expect("it is ASCII")
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn queries_are_encoded_and_bodies_are_not() {
-        let mut position = Position::default();
+        let mut position = RequestScanState::default();
         for step in 1..=2 * RAW.len() {
             assert_eq!(read(&mut position, &RAW.repeat(2), step), [ENCODED, RAW].concat());
             position.parsed(Some(2 * RAW.len() as u64));
@@ -98,12 +98,12 @@ mod tests {
     #[test]
     fn nothing_is_encoded_after_a_chunked_or_pipelined_request() {
         for (behind, body_bytes) in [("", None), (RAW, Some(0))] {
-            let mut position = Position::default();
+            let mut position = RequestScanState::default();
             read(&mut position, &[RAW, behind].concat(), 1_000);
             position.parsed(body_bytes);
             assert_eq!(read(&mut position, RAW, 1_000), RAW);
             position.parsed(Some(RAW.len() as u64));
-            assert_eq!(position, Position::Unknown);
+            assert_eq!(position, RequestScanState::Unknown);
         }
     }
 }

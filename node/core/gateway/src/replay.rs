@@ -41,7 +41,7 @@ pub struct Replay {
     is_finalized: bool,
 }
 
-enum Turn {
+enum ReplayLock {
     /// The attempt runs, and leaves its reply under the name of this number.
     Ours(usize),
     Replied(String),
@@ -83,8 +83,8 @@ impl Replay {
     ) -> Result<String, Problem> {
         let Some(key) = &self.key else { return write.await };
         let name = match self.turn(key).await {
-            Ok(Turn::Ours(name)) => name,
-            Ok(Turn::Replied(reply)) => return read_refusal(&reply).map_or(Ok(reply), Err),
+            Ok(ReplayLock::Ours(name)) => name,
+            Ok(ReplayLock::Replied(reply)) => return read_refusal(&reply).map_or(Ok(reply), Err),
             Err(it) if self.is_repeatable && it.class.status >= 500 => return write.await,
             // A full disk must not prevent a backup, also in a cluster of release 4.
             Err(it) if it.class == Failure::StorageFull.class() => return write.await,
@@ -103,14 +103,14 @@ impl Replay {
         result
     }
 
-    async fn turn(&self, key: &IdempotencyKey) -> Result<Turn, Problem> {
+    async fn turn(&self, key: &IdempotencyKey) -> Result<ReplayLock, Problem> {
         let attempt = self.gateway.driver.ports.id().to_string();
         for name in (1..).step_by(2).take(ATTEMPTS_MAX) {
             if self.send(key, name, self.keep(key, &attempt)).await? == attempt {
-                return Ok(Turn::Ours(name + 1));
+                return Ok(ReplayLock::Ours(name + 1));
             }
             match self.send(key, name + 1, recall(key.scope)).await {
-                Ok(reply) if !reply.is_empty() => return Ok(Turn::Replied(reply)),
+                Ok(reply) if !reply.is_empty() => return Ok(ReplayLock::Replied(reply)),
                 Err(_) if !self.is_repeatable => {
                     return Err(OUTCOME_UNKNOWN.because(
                         "The first request with this Idempotency-Key has not replied. Repeat it later. If this \

@@ -20,17 +20,15 @@ use runtime::client::Client;
 use tokio::sync::watch;
 
 use crate::adapter::AdapterRequest;
-use crate::audit::Recorder;
+use crate::audit::AuditRecorder;
 use crate::authentication::{Authenticator, NOTHING};
 use crate::batcher::CommandBatcher;
 use crate::connections::ConnectionTracker;
-use crate::cookie;
 use crate::cors::Origins;
 use crate::driver::Driver;
 use crate::endpoint::Endpoint;
-use crate::front;
 use crate::job_runner::Worker;
-use crate::keys::{Declarations, KeyCache};
+use crate::keys::{KeyCache, ScopeDeclarations};
 use crate::limiter::{KnownRoutes, Limiter, is_default};
 use crate::metrics::Metrics;
 use crate::middleware::{self, Arrival};
@@ -44,6 +42,7 @@ use crate::safety::{PlainNetworks, Safety, is_local};
 use crate::scheduler::Scheduler;
 use crate::serve::{PathParts, serve};
 use crate::site::{self, Registration, Site};
+use crate::{cookie, front};
 
 /// The state that all requests share.
 #[derive(Debug)]
@@ -72,11 +71,11 @@ pub struct Gateway {
     pub(crate) trusted_proxies: Vec<Network>,
     pub(crate) plain_networks: PlainNetworks,
     pub(crate) stale_read_seconds: u64,
-    pub(crate) recorder: Arc<Recorder>,
+    pub(crate) recorder: Arc<AuditRecorder>,
     /// Bytes of replies to bulk requests that their clients have not read yet.
     pub(crate) spooled_reply_bytes: Arc<AtomicUsize>,
     /// Set when all parts are open, as the document is.
-    declarations: OnceLock<Declarations>,
+    declarations: OnceLock<ScopeDeclarations>,
     /// It costs more than all else at the start of a gateway, so it is made for its first reader.
     openapi: OnceLock<Lazy<Bytes>>,
 }
@@ -135,7 +134,7 @@ impl Gateway {
             figures,
             workers,
             fallback: |_, _| None,
-            declarations: Declarations::default(),
+            declarations: ScopeDeclarations::default(),
             routes,
             route_error: None,
             claims,
@@ -205,7 +204,7 @@ impl Gateway {
         &self.authenticator.keys
     }
 
-    pub(crate) fn declarations(&self) -> &Declarations {
+    pub(crate) fn declarations(&self) -> &ScopeDeclarations {
         self.declarations.get().expect("requests come when all parts are open")
     }
 
@@ -252,7 +251,7 @@ impl Gateway {
             trusted_proxies: config.trusted_proxies.clone(),
             plain_networks,
             stale_read_seconds,
-            recorder: Arc::new(Recorder::new(client.clone(), ports.clone())),
+            recorder: Arc::new(AuditRecorder::new(client.clone(), ports.clone())),
             spooled_reply_bytes: Arc::default(),
             declarations: OnceLock::new(),
             openapi: OnceLock::new(),

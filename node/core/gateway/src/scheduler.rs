@@ -90,12 +90,12 @@ pub(crate) struct Scheduler {
     context: NodeContext,
     costs: Arc<Costs>,
     window_min: usize,
-    state: Shared<State>,
+    state: Shared<SchedulerState>,
     pub(crate) waited: Counter,
     pub(crate) refused: IntCounter,
 }
 
-struct State {
+struct SchedulerState {
     /// Bounded by the limits of connections. A waiter gets its epoch, or is refused by being dropped.
     queue: FairQueue<Flow, (Instant, Weight, oneshot::Sender<Instant>)>,
     /// How many requests of each caller wait.
@@ -113,13 +113,13 @@ struct State {
 }
 
 /// The epoch in which an operation begins, now or later.
-enum Entered {
+enum StartEpoch {
     Runs(Instant),
     Waits(oneshot::Receiver<Instant>),
 }
 
 /// The place of an operation that runs.
-struct Place<'a> {
+struct SchedulerSlot<'a> {
     scheduler: &'a Scheduler,
     flow: Flow,
     weight: Weight,
@@ -129,9 +129,9 @@ struct Place<'a> {
 }
 
 /// A request that waits, and since when, until it is served or refused.
-struct Wait<'a>(&'a Scheduler, Flow, Option<Instant>);
+struct QueuedRequest<'a>(&'a Scheduler, Flow, Option<Instant>);
 
-impl Drop for Wait<'_> {
+impl Drop for QueuedRequest<'_> {
     fn drop(&mut self) {
         self.0.state.with(|state| {
             count_down(&mut state.waiting, self.1, 1);
@@ -149,7 +149,7 @@ fn count_down(counts: &mut BTreeMap<Flow, usize>, flow: Flow, by: usize) {
 impl Scheduler {
     pub(crate) fn new(context: NodeContext, costs: Arc<Costs>, cores: usize) -> Arc<Self> {
         let (now, window_min) = (Instant::now(), WINDOW_MIN * cores.max(2));
-        let state = Shared::new(State {
+        let state = Shared::new(SchedulerState {
             queue: FairQueue::default(),
             waiting: BTreeMap::new(),
             overload: Overload::default(),
@@ -183,11 +183,12 @@ impl Scheduler {
         operation: impl FnOnce() -> F,
     ) -> Result<T, Problem> {
         let epoch = match self.state.with(|it| it.enter(flow, weight, Instant::now())) {
-            Entered::Runs(epoch) => Some(epoch),
+            StartEpoch::Runs(epoch) => Some(epoch),
             // Boxed: operations that begin at once need no room for it.
-            Entered::Waits(turn) => Box::pin(self.wait(flow, turn, deadline)).await?,
+            StartEpoch::Waits(turn) => Box::pin(self.wait(flow, turn, deadline)).await?,
         };
-        let mut place = Place { scheduler: self, flow, weight, epoch, cost: Duration::ZERO };
+        let mut place =
+            SchedulerSlot { scheduler: self, flow, weight, epoch, cost: Duration::ZERO };
         let mut running = pin!(operation());
         poll_fn(|cx| {
             let began = Instant::now();
@@ -212,7 +213,7 @@ impl Scheduler {
             self.context.spawn(Arc::clone(self).regulate());
         }
         let began = Instant::now();
-        let mut wait = Wait(self, flow, Some(began));
+        let mut wait = QueuedRequest(self, flow, Some(began));
         // The rest of the time is for the operation itself.
         let limit = deadline.map_or(WAIT_MAX, |it| (it - began) * 3 / 4);
         let epoch = timeout(limit, turn).await.ok().and_then(Result::ok);
@@ -269,9 +270,9 @@ impl Scheduler {
     }
 }
 
-impl State {
+impl SchedulerState {
     /// Takes a place and yields its epoch, or else joins the queue.
-    fn enter(&mut self, flow: Flow, weight: Weight, now: Instant) -> Entered {
+    fn enter(&mut self, flow: Flow, weight: Weight, now: Instant) -> StartEpoch {
         if self.last.0 != flow {
             // A caller that was alone may hold more places than there are from now on.
             if self.running_sum > self.window && self.window(now) > self.window {
@@ -284,13 +285,13 @@ impl State {
         let window = self.window(now);
         if self.running_sum / WINDOWS < window && self.running.get(&flow) < Some(&window) {
             self.occupy(flow, weight);
-            return Entered::Runs(self.epoch);
+            return StartEpoch::Runs(self.epoch);
         }
         *self.waiting.entry(flow).or_default() += 1;
         let (sender, turn) = oneshot::channel();
         self.queue.push(flow, (now, weight, sender));
         self.overload.queued += 1;
-        Entered::Waits(turn)
+        StartEpoch::Waits(turn)
     }
 
     fn window(&self, now: Instant) -> usize {
@@ -328,13 +329,13 @@ impl State {
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for SchedulerSlot<'_> {
     fn drop(&mut self) {
         self.leave();
     }
 }
 
-impl Place<'_> {
+impl SchedulerSlot<'_> {
     /// Frees the place, and charges the cost so far.
     fn leave(&mut self) {
         let (epoch, cost) = (self.epoch.take(), std::mem::take(&mut self.cost));

@@ -15,17 +15,16 @@ use entity::{Caller, Method, Problem};
 use runtime::reads::Reads;
 use tokio::time::timeout_at;
 
-use crate::Gateway;
 use crate::admission::{Credentials, Entry};
 use crate::authentication::{NOTHING, token_invalid};
-use crate::bulk::Bulk;
+use crate::bulk::{self, BulkRequest};
 use crate::compression::Compression;
 use crate::endpoint::Endpoint;
 use crate::idempotency::{HEADER, IdempotencyKey, UNIQUE_KEY_CHARS_MIN};
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{NOT_FOUND, TOKEN_INVALID, late, respond};
-use crate::{answer, body, bulk, versions};
+use crate::{Gateway, answer, body, versions};
 
 /// A request whose body takes longer is authenticated again: its session may have ended meanwhile.
 const BODY_PROMPT: Duration = Duration::from_millis(100);
@@ -77,7 +76,7 @@ async fn attempt(
     let parts = parts.iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
     versions::check(endpoint, &head.headers).map_err(conceal)?;
     if endpoint.route.method.has_body() && bulk::is_bulk(&head.headers) {
-        let bulk = Bulk {
+        let bulk = BulkRequest {
             gateway: Arc::clone(gateway),
             endpoint: Arc::clone(endpoint),
             arrival,

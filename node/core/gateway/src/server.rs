@@ -17,7 +17,7 @@ use tokio::time::{interval, sleep, timeout};
 use crate::certificates::CertificateSource;
 use crate::connections::{Connection, ConnectionTracker};
 use crate::peer::Remote;
-use crate::tls::{Greeted, PLAIN_REFUSED, Tls};
+use crate::tls::{AcceptedTls, PLAIN_REFUSED, Tls};
 
 /// Pause after a failed accept, which is nearly always a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -39,19 +39,19 @@ pub(crate) const RENEW_PERIOD: Duration = Duration::from_secs(10);
 /// Serves one listening socket.
 pub struct Server {
     listener: TcpListener,
-    wire: Wire,
+    wire: ConnectionProtocol,
 }
 
 /// How connections are spoken to.
 #[derive(Clone)]
-struct Wire {
+struct ConnectionProtocol {
     connections: ConnectionTracker,
     tls: Tls,
     /// How long a client may take until it is known what it speaks.
     greeting_max: Duration,
 }
 
-impl Wire {
+impl ConnectionProtocol {
     async fn serve(
         self,
         stream: TcpStream,
@@ -65,11 +65,11 @@ impl Wire {
             () = held.ended() => return,
         };
         match greeted {
-            Ok(Ok(Greeted::Plain(stream))) => {
+            Ok(Ok(AcceptedTls::Plain(stream))) => {
                 let remote = Remote { address: from.ip(), is_secure: false };
                 self.connections.serve(stream, remote, router, held).await;
             }
-            Ok(Ok(Greeted::Secured(stream))) => {
+            Ok(Ok(AcceptedTls::Secured(stream))) => {
                 let remote = Remote { address: from.ip(), is_secure: true };
                 self.connections.serve(*stream, remote, router, held).await;
             }
@@ -92,7 +92,7 @@ impl Server {
             io::Error::new(error.kind(), format!("cannot listen on {address}: {error}"))
         };
         let listener = listen(address).map_err(named)?;
-        let wire = Wire {
+        let wire = ConnectionProtocol {
             connections: ConnectionTracker::new(config),
             tls,
             greeting_max: config.header_timeout,

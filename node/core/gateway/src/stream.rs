@@ -12,7 +12,7 @@ use bytes::{Buf, Bytes};
 use tasks::Shared;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 
-use crate::raw_query::Position;
+use crate::raw_query::RequestScanState;
 
 /// Bytes that are read first from a connection: the head of most requests.
 const FIRST_BYTES: usize = 1024;
@@ -32,7 +32,7 @@ pub(crate) struct ClientStream<S> {
 pub(crate) struct StreamState {
     pub(crate) has_read: bool,
     /// In HTTP/2 it never leaves the preface, which has the form of a head.
-    pub(crate) position: Position,
+    pub(crate) position: RequestScanState,
     /// They wait until hyper has written all of the previous response.
     hints: Vec<u8>,
     /// The response that waits for them.

@@ -4,11 +4,10 @@
     reason = "the provider of rustls is ring, which has no post-quantum key exchange"
 )]
 
-use std::fs;
-use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 use rustls::ServerConfig;
 use rustls::crypto::ring::default_provider;
@@ -35,7 +34,7 @@ connection: close\r\ncontent-length: 38\r\n\r\nThis port speaks TLS. Try https:/
 #[derive(Clone, Default)]
 pub(crate) struct Tls {
     /// That of the files.
-    certified: Option<Arc<Certified>>,
+    certified: Option<Arc<TlsCertificateOrigin>>,
     /// They come first.
     pub(crate) hosts: CertificateSource,
     /// The other machines that may go without TLS while there are no certificate files.
@@ -43,28 +42,28 @@ pub(crate) struct Tls {
 }
 
 /// With which certificate.
-struct Certified {
-    files: Files,
-    contents: Contents,
+struct TlsCertificateOrigin {
+    files: CertificateFiles,
+    contents: CertificatePem,
     config: Arc<ServerConfig>,
 }
 
 /// Where certificate and key are.
 #[derive(Clone)]
-struct Files {
+struct CertificateFiles {
     certificates: PathBuf,
     key: PathBuf,
 }
 
 /// What certificate and key are.
 #[derive(Eq, PartialEq)]
-struct Contents {
+struct CertificatePem {
     certificates: Vec<u8>,
     key: Vec<u8>,
 }
 
 /// A client that was understood.
-pub(crate) enum Greeted {
+pub(crate) enum AcceptedTls {
     /// It speaks plain HTTP, and may.
     Plain(TcpStream),
     /// It speaks TLS.
@@ -77,15 +76,18 @@ impl Tls {
         if certificates.as_os_str().is_empty() && key.as_os_str().is_empty() {
             return Ok(Self::default());
         }
-        let files = Files { certificates: certificates.to_owned(), key: key.to_owned() };
-        Ok(Self { certified: Some(Arc::new(Certified::read(files)?)), ..Self::default() })
+        let files = CertificateFiles { certificates: certificates.to_owned(), key: key.to_owned() };
+        Ok(Self {
+            certified: Some(Arc::new(TlsCertificateOrigin::read(files)?)),
+            ..Self::default()
+        })
     }
 
     /// Goes on with what the files hold now, for connections that begin from now on. What is of no use
     /// changes nothing: perhaps only one of the files has been replaced so far.
     pub(crate) fn renew(&mut self) {
         let Some(certified) = &self.certified else { return };
-        match Certified::read(certified.files.clone()) {
+        match TlsCertificateOrigin::read(certified.files.clone()) {
             Ok(renewed) if renewed.contents == certified.contents => {}
             Ok(renewed) => {
                 tracing::info!("TLS certificate reloaded");
@@ -108,11 +110,11 @@ impl Tls {
         mut stream: TcpStream,
         from: IpAddr,
         refusal: &[u8],
-    ) -> io::Result<Greeted> {
+    ) -> io::Result<AcceptedTls> {
         let may_be_plain = from.to_canonical().is_loopback()
             || (self.certified.is_none() && self.plain_networks.contains(from));
         if may_be_plain && self.certified.is_none() && self.hosts.is_empty() {
-            return Ok(Greeted::Plain(stream));
+            return Ok(AcceptedTls::Plain(stream));
         }
         let mut first = [0];
         stream.peek(&mut first).await?;
@@ -121,10 +123,10 @@ impl Tls {
             let of_files = self.certified.as_ref().map(|it| Arc::clone(&it.config));
             let config = self.hosts.find(&handshake.client_hello()).or(of_files);
             let config = config.ok_or_else(|| io::Error::other("no certificate has this host"))?;
-            return Ok(Greeted::Secured(Box::new(handshake.into_stream(config).await?)));
+            return Ok(AcceptedTls::Secured(Box::new(handshake.into_stream(config).await?)));
         }
         if may_be_plain {
-            return Ok(Greeted::Plain(stream));
+            return Ok(AcceptedTls::Plain(stream));
         }
         // What is left unread would end the connection before the answer arrives.
         let mut said = [0; 4_096];
@@ -134,10 +136,10 @@ impl Tls {
     }
 }
 
-impl Certified {
-    fn read(files: Files) -> io::Result<Self> {
-        let Files { certificates, key } = &files;
-        let contents = Contents {
+impl TlsCertificateOrigin {
+    fn read(files: CertificateFiles) -> io::Result<Self> {
+        let CertificateFiles { certificates, key } = &files;
+        let contents = CertificatePem {
             certificates: read(certificates, "tls_cert_file")?,
             key: read(key, "tls_key_file")?,
         };
@@ -211,7 +213,7 @@ mod tests {
             let (mut client, server) = pair().await;
             client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
             let greeted = tls.greet(server, from, PLAIN_REFUSED).await;
-            assert_eq!(matches!(greeted, Ok(Greeted::Plain(_))), expected, "{from}");
+            assert_eq!(matches!(greeted, Ok(AcceptedTls::Plain(_))), expected, "{from}");
             drop(greeted);
             let mut received = String::new();
             // A server that goes without having read everything resets the connection.
@@ -240,7 +242,7 @@ mod tests {
             connector.connect(name, stream),
             tls.greet(server, ELSEWHERE, PLAIN_REFUSED)
         );
-        let (Ok(mut client), Ok(Greeted::Secured(mut server))) = (client, greeted) else {
+        let (Ok(mut client), Ok(AcceptedTls::Secured(mut server))) = (client, greeted) else {
             return false;
         };
         client.write_all(b"hello").await.unwrap();

@@ -11,14 +11,14 @@ use crate::endpoint::Endpoint;
 
 /// The fields of a reply that make its version.
 #[derive(Clone, Debug)]
-pub(crate) struct Versioned(Vec<String>);
+pub(crate) struct VersionFields(Vec<String>);
 
 /// Gives versions to each `PATCH` that takes `If-Match`, and to the `GET` of its path.
 pub(crate) fn assign(endpoints: &mut [Endpoint]) {
     let patches = endpoints.iter().filter(|it| it.route.method == Method::Patch && takes(it));
     let of = |patch: &Endpoint| {
         let names = patch.fields.properties.keys().filter(|it| !patch.is_part(it));
-        (patch.route.path, Versioned(names.cloned().collect()))
+        (patch.route.path, VersionFields(names.cloned().collect()))
     };
     let by_path: BTreeMap<_, _> = patches.map(of).collect();
     for endpoint in endpoints {
@@ -42,7 +42,7 @@ pub(crate) fn check(endpoint: &Endpoint, headers: &HeaderMap) -> Result<(), Prob
     Ok(())
 }
 
-impl Versioned {
+impl VersionFields {
     /// The `ETag` of a reply, if that is an object.
     pub(crate) fn tag(&self, reply: &RawValue) -> Option<HeaderValue> {
         let reply: BTreeMap<String, &RawValue> = serde_json::from_str(reply.get()).ok()?;

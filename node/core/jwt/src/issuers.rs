@@ -13,7 +13,7 @@ use tasks::Shared;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::token::{Claims, Key, TokenError, Unverified};
+use crate::token::{Claims, Key, TokenError, UnverifiedToken};
 
 /// After this time keys are read again, so that one that was withdrawn ends.
 const KEYS_TTL: Duration = Duration::from_mins(5);
@@ -41,7 +41,7 @@ type Source = (String, Option<String>);
 
 /// What a token has to say.
 #[derive(Clone, Copy, Debug)]
-pub struct Expected<'a> {
+pub struct ExpectedClaims<'a> {
     /// Its issuer.
     pub issuer: &'a str,
     /// One of its audiences.
@@ -71,13 +71,13 @@ pub struct Metadata {
 
 #[derive(Default)]
 struct KeySet {
-    latest: Shared<Arc<Reading>>,
+    latest: Shared<Arc<IssuerFetch>>,
     /// Held by the one request that reads.
     reader: Mutex<()>,
 }
 
 #[derive(Clone, Default)]
-struct Reading {
+struct IssuerFetch {
     at: Option<Instant>,
     metadata: Option<Metadata>,
     keys: Vec<Key>,
@@ -100,7 +100,11 @@ impl Issuers {
     /// # Errors
     ///
     /// [`TokenError`]
-    pub async fn verify(&self, token: &str, expected: &Expected<'_>) -> Result<Claims, TokenError> {
+    pub async fn verify(
+        &self,
+        token: &str,
+        expected: &ExpectedClaims<'_>,
+    ) -> Result<Claims, TokenError> {
         self.verify_for(token, expected, &[]).await
     }
 
@@ -112,10 +116,10 @@ impl Issuers {
     pub async fn verify_for(
         &self,
         token: &str,
-        expected: &Expected<'_>,
+        expected: &ExpectedClaims<'_>,
         audiences: &[String],
     ) -> Result<Claims, TokenError> {
-        let token = Unverified::parse(token).ok_or(TokenError::Malformed)?;
+        let token = UnverifiedToken::parse(token).ok_or(TokenError::Malformed)?;
         self.check(token, expected.issuer, expected, audiences).await
     }
 
@@ -128,14 +132,14 @@ impl Issuers {
     pub async fn verify_any_tenant(
         &self,
         token: &str,
-        expected: &Expected<'_>,
+        expected: &ExpectedClaims<'_>,
         audiences: &[String],
     ) -> Result<Claims, TokenError> {
         let template = self.metadata(expected.issuer).await?.issuer;
         if !template.contains(TENANT) {
             return self.verify_for(token, expected, audiences).await;
         }
-        let token = Unverified::<Claims>::parse(token).ok_or(TokenError::Malformed)?;
+        let token = UnverifiedToken::<Claims>::parse(token).ok_or(TokenError::Malformed)?;
         let tenant = token.claims.text("tid").filter(|it| is_tenant(it));
         let issuer = template.replace(TENANT, tenant.ok_or(TokenError::Claim("tid"))?);
         self.check(token, &issuer, expected, audiences).await
@@ -148,9 +152,9 @@ impl Issuers {
 
     async fn check(
         &self,
-        mut token: Unverified<'_, Claims>,
+        mut token: UnverifiedToken<'_, Claims>,
         issuer: &str,
-        expected: &Expected<'_>,
+        expected: &ExpectedClaims<'_>,
         audiences: &[String],
     ) -> Result<Claims, TokenError> {
         let audiences: Vec<_> =
@@ -192,11 +196,16 @@ impl Issuers {
     }
 
     /// Yields a reading that is younger than `age_max`. One that is merely old serves while another request renews it.
-    async fn read(&self, issuer: &str, jwks_url: Option<&str>, age_max: Duration) -> Arc<Reading> {
+    async fn read(
+        &self,
+        issuer: &str,
+        jwks_url: Option<&str>,
+        age_max: Duration,
+    ) -> Arc<IssuerFetch> {
         let name = (issuer.to_owned(), jwks_url.map(str::to_owned));
         let set = self.known.with(|it| Arc::clone(it.entry(name).or_default()));
         let latest = || set.latest.with(|it| Arc::clone(it));
-        let is_fresh = |it: &Reading| it.at.is_some_and(|at| at.elapsed() < age_max);
+        let is_fresh = |it: &IssuerFetch| it.at.is_some_and(|at| at.elapsed() < age_max);
         if is_fresh(&latest()) || age_max == KEYS_TTL && set.reader.try_lock().is_err() {
             return latest();
         }
@@ -204,15 +213,20 @@ impl Issuers {
         if !is_fresh(&latest()) {
             let reading = self.fetch_keys(issuer, jwks_url).await.unwrap_or_else(|error| {
                 tracing::warn!(issuer, error, "reading the keys of an issuer failed");
-                Reading { error: Some(error), ..Reading::clone(&latest()) }
+                IssuerFetch { error: Some(error), ..IssuerFetch::clone(&latest()) }
             });
-            set.latest.with(|it| *it = Arc::new(Reading { at: Some(Instant::now()), ..reading }));
+            set.latest
+                .with(|it| *it = Arc::new(IssuerFetch { at: Some(Instant::now()), ..reading }));
         }
         latest()
     }
 
-    async fn fetch_keys(&self, issuer: &str, jwks_url: Option<&str>) -> Result<Reading, String> {
-        let mut reading = Reading::default();
+    async fn fetch_keys(
+        &self,
+        issuer: &str,
+        jwks_url: Option<&str>,
+    ) -> Result<IssuerFetch, String> {
+        let mut reading = IssuerFetch::default();
         let url = if let Some(url) = jwks_url {
             url
         } else {

@@ -11,6 +11,6 @@ mod issuers;
 mod signing;
 mod token;
 
-pub use issuers::{Expected, Issuers, Metadata};
+pub use issuers::{ExpectedClaims, Issuers, Metadata};
 pub use signing::SigningKey;
 pub use token::{Claims, Secret, TokenError};

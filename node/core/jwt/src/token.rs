@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use crate::Expected;
+use crate::ExpectedClaims;
 
 /// By how much the clock of an issuer may differ, in seconds.
 const SKEW_SECONDS: f64 = 60.0;
@@ -44,7 +44,7 @@ pub struct Claims(Map<String, Value>);
 pub struct Secret([(&'static str, hmac::Key); 3]);
 
 /// A token whose signature is not verified yet.
-pub(crate) struct Unverified<'a, T> {
+pub(crate) struct UnverifiedToken<'a, T> {
     header: Header,
     pub(crate) claims: T,
     signed: &'a str,
@@ -90,7 +90,7 @@ impl Secret {
     /// # Errors
     ///
     /// [`TokenError`]
-    pub fn verify(&self, token: &str, expected: &Expected<'_>) -> Result<Claims, TokenError> {
+    pub fn verify(&self, token: &str, expected: &ExpectedClaims<'_>) -> Result<Claims, TokenError> {
         let claims: Claims = self.open(token)?;
         let [issuer, audience] =
             [expected.issuer, expected.audience].map(|it| (!it.is_empty()).then_some(it));
@@ -103,15 +103,15 @@ impl Secret {
     ///
     /// [`TokenError`]
     pub fn open<T: DeserializeOwned>(&self, token: &str) -> Result<T, TokenError> {
-        let Unverified { header, claims, signed, signature } =
-            Unverified::parse(token).ok_or(TokenError::Malformed)?;
+        let UnverifiedToken { header, claims, signed, signature } =
+            UnverifiedToken::parse(token).ok_or(TokenError::Malformed)?;
         let (_, key) = self.0.iter().find(|it| it.0 == header.alg).ok_or(TokenError::Signature)?;
         hmac::verify(key, signed.as_bytes(), &signature).or(Err(TokenError::Signature))?;
         Ok(claims)
     }
 }
 
-impl<'a, T: DeserializeOwned> Unverified<'a, T> {
+impl<'a, T: DeserializeOwned> UnverifiedToken<'a, T> {
     pub(crate) fn parse(token: &'a str) -> Option<Self> {
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
@@ -248,7 +248,7 @@ mod tests {
     #[test]
     fn a_secret_verifies_signature_and_claims() {
         let now = Duration::from_secs(100);
-        let expected = Expected { issuer: "", audience: "us", jwks_url: None, now };
+        let expected = ExpectedClaims { issuer: "", audience: "us", jwks_url: None, now };
         for (secret, claims, outcome) in [
             (b"a", json!({ "sub": "ann", "aud": "us", "exp": 200 }), Ok(200)),
             (b"b", json!({ "sub": "ann", "aud": "us", "exp": 200 }), Err(TokenError::Signature)),

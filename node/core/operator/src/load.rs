@@ -5,7 +5,7 @@ use std::num::NonZero;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use boot::world::Used;
+use boot::world::TimeUsage;
 use entity::{Data, Release, data};
 use gateway::metrics::{add, as_float};
 use prometheus::{Gauge, Registry};
@@ -54,12 +54,12 @@ pub(crate) fn measure(client: &Client) {
 
 async fn follow_cpu(load: &watch::Sender<u64>) {
     loop {
-        let (used, began) = (Used::by_process(), Instant::now());
+        let (used, began) = (TimeUsage::by_process(), Instant::now());
         sleep(PERIOD).await;
         // It obeys the CPU limit of a container.
         let cores = available_parallelism().map_or(1, NonZero::get) as u128;
-        let share =
-            Used::by_process().since(used).cpu.as_micros() / (began.elapsed().as_millis() * cores);
+        let share = TimeUsage::by_process().since(used).cpu.as_micros()
+            / (began.elapsed().as_millis() * cores);
         let share = u64::try_from(share).unwrap_or(u64::MAX).min(1_000);
         load.send_modify(|it| *it = (*it * (SMOOTHING - 1) + share) / SMOOTHING);
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::placement::{NodePlacement, ShardPlacement};
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::meta::api::{Drain, MoveError, PinShard, RemoveNode, SetDrain, SetWeight, WEIGHT_MAX};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
@@ -14,7 +14,7 @@ use gateway::action::{Action, Nothing, change_meta};
 use gateway::part::Mount;
 use runtime::client::Client;
 
-use crate::placement::{DISK_FULL, Placement, QUORUM_LOST};
+use crate::placement::{DISK_FULL, PlacementSnapshot, QUORUM_LOST};
 
 /// A node is not removed while it runs.
 const RUNNING: ProblemClass = ProblemClass { status: 409, code: "node_running" };
@@ -57,7 +57,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
         client,
         |client, name, Nothing {}| async move {
             let node = find(&client, &name)?;
-            Ok(Placement::take(&client).await.of_node(node))
+            Ok(PlacementSnapshot::take(&client).await.of_node(node))
         },
     );
     let summary = "Removes a node that is drained and stopped.";
@@ -75,7 +75,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
         client,
         |client, shard, Nothing {}| async move {
             let shard = find_shard(&client, &shard)?;
-            Ok(Placement::take(&client).await.explain(shard))
+            Ok(PlacementSnapshot::take(&client).await.explain(shard))
         },
     );
     let summary = "Has a node hold and lead a shard, whatever its rank.";
@@ -115,16 +115,16 @@ pub(crate) fn find_shard(client: &Client, text: &str) -> Result<ShardId, Problem
 }
 
 /// The placement, unless the meta group has no quorum to change it.
-async fn before_change(client: &Client) -> Result<Placement, Problem> {
+async fn before_change(client: &Client) -> Result<PlacementSnapshot, Problem> {
     match client.router().lost_quorum(META..) {
         Some(why) => Err(QUORUM_LOST.because(why)),
-        None => Ok(Placement::take(client).await),
+        None => Ok(PlacementSnapshot::take(client).await),
     }
 }
 
 async fn set_drain(client: &Client, node: NodeId, drain: Option<Drain>) -> Result<(), Problem> {
     // A drain may be complete by the time that this node learns of its beginning.
-    let is_done = |it: &Roster| {
+    let is_done = |it: &ClusterMetadata| {
         it.drains.get(&node) == drain.as_ref() || drain.is_some() && it.is_evacuated(node)
     };
     change_meta(client, &SetDrain { node, drain }, is_done).await
@@ -139,7 +139,7 @@ async fn complete_drains(client: Client) {
         let roster = Arc::clone(&rosters.borrow_and_update());
         for (&node, _) in roster.drains.iter().filter(|it| !it.1.is_complete) {
             let is_due = roster.hosted(node).is_empty() && leads();
-            let is_empty = is_due && Placement::take(&client).await.is_vacated(node);
+            let is_empty = is_due && PlacementSnapshot::take(&client).await.is_vacated(node);
             // After a change of the roster, the answers may be about an earlier drain.
             if is_empty && matches!(rosters.has_changed(), Ok(false)) {
                 let complete = SetDrain { node, drain: Some(Drain { is_complete: true }) };
@@ -159,14 +159,14 @@ async fn drain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlac
     if !client.router().roster().drains.contains_key(&node) {
         set_drain(&client, node, Some(Drain::default())).await?;
     }
-    Ok(Placement::take(&client).await.of_node(node))
+    Ok(PlacementSnapshot::take(&client).await.of_node(node))
 }
 
 async fn undrain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
     let node = find(&client, &name)?;
     before_change(&client).await?.check(|it| it.drains.retain(|it, _| *it != node))?;
     set_drain(&client, node, None).await?;
-    Ok(Placement::take(&client).await.of_node(node))
+    Ok(PlacementSnapshot::take(&client).await.of_node(node))
 }
 
 async fn remove(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
@@ -191,13 +191,13 @@ async fn weigh(
     Weight { weight }: Weight,
 ) -> Result<NodePlacement, Problem> {
     let node = find(&client, &name)?;
-    let change = |it: &mut Roster| {
+    let change = |it: &mut ClusterMetadata| {
         it.nodes.get_mut(&node).into_iter().for_each(|it| it.weight = weight.min(WEIGHT_MAX));
     };
     before_change(&client).await?.check(change)?;
-    let is_done = |it: &Roster| it.nodes.get(&node).is_none_or(|it| it.weight == weight);
+    let is_done = |it: &ClusterMetadata| it.nodes.get(&node).is_none_or(|it| it.weight == weight);
     change_meta(&client, &SetWeight { node, weight }, is_done).await?;
-    Ok(Placement::take(&client).await.of_node(node))
+    Ok(PlacementSnapshot::take(&client).await.of_node(node))
 }
 
 async fn pin(
@@ -213,5 +213,5 @@ async fn pin(
         it.pins.get(&shard) == node.as_ref()
     })
     .await?;
-    Ok(Placement::take(client).await.explain(shard))
+    Ok(PlacementSnapshot::take(client).await.explain(shard))
 }

@@ -5,22 +5,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::status::{CopyStatus, NodeStatus, ShardStatus};
-use cluster::meta::{NodeRecord, Roster};
+use cluster::meta::{ClusterMetadata, NodeRecord};
 use cluster::transport::NodeId;
 use runtime::client::Client;
 use runtime::readiness::Unready;
 use runtime::report::{CopyReport, NodeReport};
 
 /// What the nodes of the cluster say at a moment.
-pub(crate) struct Overview {
-    known: Arc<Roster>,
+pub(crate) struct ClusterSnapshot {
+    known: Arc<ClusterMetadata>,
     /// None of a node that has not answered.
     reports: BTreeMap<NodeId, Option<NodeReport>>,
     /// Of nodes that count as down: for how long nothing has been heard of them.
     silences: BTreeMap<NodeId, Duration>,
 }
 
-impl Overview {
+impl ClusterSnapshot {
     /// Asks all nodes that do not count as down. It takes a second at most.
     pub(crate) async fn take(client: &Client) -> Self {
         let reports = client.node().reports().await;

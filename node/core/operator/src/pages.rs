@@ -19,7 +19,7 @@ use runtime::readiness::{NotReady, Unready};
 use serde_json::{Value, json};
 
 use crate::consumers::Consumers;
-use crate::overview::Overview;
+use crate::overview::ClusterSnapshot;
 use crate::scrape;
 
 /// What is said by a process that runs.
@@ -98,12 +98,12 @@ async fn consumers(request: AdapterRequest) -> Result<Response, Problem> {
 
 async fn nodes(request: AdapterRequest) -> Result<Response, Problem> {
     let client = &request.gateway.client;
-    let (me, overview) = (client.router().peers().me().0, Overview::take(client).await);
+    let (me, overview) = (client.router().peers().me().0, ClusterSnapshot::take(client).await);
     Ok(body(json!({ "node": me, "items": overview.nodes() }).to_string()))
 }
 
 async fn shards(request: AdapterRequest) -> Result<Response, Problem> {
-    let overview = Overview::take(&request.gateway.client).await;
+    let overview = ClusterSnapshot::take(&request.gateway.client).await;
     Ok(body(json!({ "items": overview.shards() }).to_string()))
 }
 

@@ -9,7 +9,7 @@ use futures::StreamExt;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
 
-use crate::console::{CHANNEL, ClusterStatus, Observer};
+use crate::console::{CHANNEL, ClusterStatus, StatusPoller};
 use crate::{index, ledger, load, moves, pages, pause, placement, shards};
 
 /// Health checks, metrics and the routes of operators. It shows the figures of the parts before it, and provides the
@@ -46,7 +46,7 @@ impl Part for Operator {
             description: "How the whole cluster is doing, every second.",
             schema,
             observe: Arc::new(move || {
-                Observer::new(client.clone(), figures.clone()).into_stream().boxed()
+                StatusPoller::new(client.clone(), figures.clone()).into_stream().boxed()
             }),
         });
         Ok(())

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use client::placement::{NodePlacement, ShardCandidate, ShardPlacement, ShardRole};
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::meta::homes::GroupCount;
-use cluster::placement::{Candidate, rank};
+use cluster::placement::{PlacementCandidate, rank};
 use cluster::recovery::ADVICE;
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
@@ -25,8 +25,8 @@ pub(crate) const QUORUM_LOST: ProblemClass =
 pub(crate) const DISK_FULL: ProblemClass = ProblemClass { status: 409, code: "move_to_full_disk" };
 
 /// What the nodes and the groups say at a moment.
-pub(crate) struct Placement {
-    pub(crate) roster: Arc<Roster>,
+pub(crate) struct PlacementSnapshot {
+    pub(crate) roster: Arc<ClusterMetadata>,
     gone: BTreeSet<NodeId>,
     wanted: BTreeMap<ShardId, Vec<NodeId>>,
     reports: BTreeMap<NodeId, Option<NodeReport>>,
@@ -37,7 +37,7 @@ pub(crate) struct Placement {
     next: Option<ShardId>,
 }
 
-impl Placement {
+impl PlacementSnapshot {
     pub(crate) async fn take(client: &Client) -> Self {
         let (node, roster) = (client.node(), client.router().roster());
         let members =
@@ -71,8 +71,8 @@ impl Placement {
     }
 
     /// Refuses a change of the roster after which some shard could not work.
-    pub(crate) fn check(&self, change: impl FnOnce(&mut Roster)) -> Result<(), Problem> {
-        let mut roster = Roster::clone(&self.roster);
+    pub(crate) fn check(&self, change: impl FnOnce(&mut ClusterMetadata)) -> Result<(), Problem> {
+        let mut roster = ClusterMetadata::clone(&self.roster);
         change(&mut roster);
         for (shard, nodes) in roster.placement(&self.gone) {
             // The meta group refuses what leaves no node at all.
@@ -161,7 +161,7 @@ impl Placement {
         let ranked =
             rank(ShardId(self.roster.group_of(shard)), &self.roster.candidates(&self.gone))
                 .iter()
-                .map(Candidate::node)
+                .map(PlacementCandidate::node)
                 .collect::<Vec<_>>();
         let others = self.roster.nodes.keys().filter(|it| !ranked.contains(it));
         let candidate = |node: &NodeId| {

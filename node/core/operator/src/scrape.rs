@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base::jobs::api::QueueId;
-use boot::world::{self, Used};
+use boot::world::{self, TimeUsage};
 use bytes::Bytes;
 use client::status::ConsumerStatus;
 use cluster::slots::META;
@@ -12,7 +12,7 @@ use entity::{Problem, Time};
 use futures::FutureExt;
 use futures::future::join4;
 use gateway::Gateway;
-use gateway::job_runner::survey::{Surveyed, survey};
+use gateway::job_runner::survey::{QueueSurvey, survey};
 use gateway::metrics::{add, as_float};
 use gateway::problem::INTERNAL;
 use prometheus::proto::{Bucket, Histogram, Metric, MetricFamily, MetricType};
@@ -147,7 +147,7 @@ fn of_node(report: &NodeReport) -> Registry {
         "Resident memory of the process.",
         as_float(world::resident_bytes()),
     );
-    let cpu = Used::by_process().cpu.as_secs_f64();
+    let cpu = TimeUsage::by_process().cpu.as_secs_f64();
     set("roost_cpu_seconds", "CPU time used by the process since its start.", cpu);
     let shards = |name: &str, help: &str| {
         let gauges = GaugeVec::new(Opts::new(name, help), &["shard"]).expect("sound names");
@@ -224,7 +224,7 @@ fn of_tasks(client: &Client) -> Registry {
 }
 
 /// The jobs of all queues, as far as this node leads them: those of all nodes together are all there are.
-fn of_queues(queues: &BTreeMap<QueueId, Surveyed>, now: Time) -> Registry {
+fn of_queues(queues: &BTreeMap<QueueId, QueueSurvey>, now: Time) -> Registry {
     let registry = Registry::new();
     let add = |name: &str, help: &str, labels: &[&str]| {
         let gauges = GaugeVec::new(Opts::new(name, help), labels).expect("sound names");
@@ -234,7 +234,7 @@ fn of_queues(queues: &BTreeMap<QueueId, Surveyed>, now: Time) -> Registry {
     let jobs = add("roost_queue_jobs", "Jobs of a queue by state.", &["queue", "state"]);
     let oldest = "Age of the oldest job of a queue that is ready to run, in seconds.";
     let oldest = add("roost_queue_oldest_ready_seconds", oldest, &["queue"]);
-    for (queue, Surveyed { counts, oldest_ready_at }) in queues {
+    for (queue, QueueSurvey { counts, oldest_ready_at }) in queues {
         let queue = queue.to_string();
         let states = [
             ("ready", counts.ready),

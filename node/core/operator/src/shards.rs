@@ -24,7 +24,7 @@ use prometheus::{CounterVec, GaugeVec, Opts};
 use runtime::balancer::loads;
 use runtime::calls::ask;
 use runtime::client::Client;
-use runtime::costs::{Class, CostReport, Costs, Waits};
+use runtime::costs::{Class, CostReport, Costs, QueueWaits};
 
 use crate::moves::find_shard;
 
@@ -136,7 +136,7 @@ fn cost_metric(costs: &Costs) -> Vec<MetricFamily> {
     metric.collect()
 }
 
-fn wait_metric(waits: Waits) -> Vec<MetricFamily> {
+fn wait_metric(waits: QueueWaits) -> Vec<MetricFamily> {
     let help = "Longest wait for a turn within five recent seconds, by class of work.";
     let name = Opts::new("roost_wait_max_seconds", help);
     let metric = GaugeVec::new(name, &["class"]).expect("sound names");

@@ -21,8 +21,8 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tower_service::Service;
 
-use crate::connect::{Forbidden, Lookup, Resolver, Tasks, cached, system_lookup};
-use crate::guard::Guard;
+use crate::connect::{ForbiddenAddress, Lookup, NodeTaskExecutor, Resolver, cached, system_lookup};
+use crate::guard::EgressGuard;
 use crate::unix::UnixSocket;
 
 /// How long a connection without requests is kept: Node.js, Apache and uvicorn close it after 5 seconds, perhaps under a request.
@@ -42,7 +42,7 @@ pub struct PoolOptions {
     /// Finds the addresses of hosts.
     pub lookup: Lookup,
     /// Checks the addresses that names resolve to. The caller checks a host that is an address.
-    pub guard: Option<Arc<Guard>>,
+    pub guard: Option<Arc<EgressGuard>>,
     /// The version of HTTP, unless TLS negotiates it.
     pub version: Option<Version>,
     /// How long a server may take to accept a connection.
@@ -82,7 +82,7 @@ type Connected = Result<MaybeHttpsStream<TokioIo<TcpStream>>, Box<dyn Error + Se
 #[derive(Clone)]
 pub struct WebClient<B = Full<Bytes>> {
     client: ConnectionPool<B>,
-    guard: Option<Arc<Guard>>,
+    guard: Option<Arc<EgressGuard>>,
 }
 
 /// Why a request has no response.
@@ -104,14 +104,14 @@ pub enum FetchError {
 
 impl Egress {
     /// A client. With a guard, it connects only where that permits.
-    pub fn client(&self, guard: Option<Guard>) -> WebClient {
+    pub fn client(&self, guard: Option<EgressGuard>) -> WebClient {
         self.streaming_client(guard)
     }
 
     /// As [`Egress::client`], for requests with any type of body.
     pub fn streaming_client<B: Body<Data = Bytes> + Send>(
         &self,
-        guard: Option<Guard>,
+        guard: Option<EgressGuard>,
     ) -> WebClient<B> {
         let (guard, lookup) = (guard.map(Arc::new), cached(system_lookup()));
         let options = PoolOptions { lookup, guard: guard.clone(), ..PoolOptions::default() };
@@ -149,7 +149,7 @@ impl Egress {
 
     fn builder(&self, options: &PoolOptions) -> Builder {
         let PoolOptions { version, idle_max, ping_period, .. } = *options;
-        let mut builder = Client::builder(Tasks(self.context.clone()));
+        let mut builder = Client::builder(NodeTaskExecutor(self.context.clone()));
         builder
             .timer(TokioTimer::new())
             .pool_timer(TokioTimer::new())
@@ -246,7 +246,7 @@ pub fn retry_after(header: Option<&str>, now: Time) -> Option<Duration> {
 /// The last cause is what a person wants to know.
 fn cause(error: &(dyn Error + 'static)) -> FetchError {
     match error.source() {
-        _ if error.is::<Forbidden>() => FetchError::Forbidden,
+        _ if error.is::<ForbiddenAddress>() => FetchError::Forbidden,
         Some(source) => cause(source),
         None => FetchError::Connection(error.to_string()),
     }

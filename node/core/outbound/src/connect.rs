@@ -15,7 +15,7 @@ use tasks::{NodeContext, Shared};
 use tokio::time::Instant;
 use tower_service::Service;
 
-use crate::guard::Guard;
+use crate::guard::EgressGuard;
 
 /// How long the addresses of a name are kept. The resolver of the system does not tell their own time.
 const NAME_TTL: Duration = Duration::from_mins(1);
@@ -32,16 +32,16 @@ pub struct Resolver {
     /// Finds the addresses.
     pub lookup: Lookup,
     /// Without one, all are permitted.
-    pub guard: Option<Arc<Guard>>,
+    pub guard: Option<Arc<EgressGuard>>,
 }
 
 /// All addresses of a host are private or otherwise special.
 #[derive(Debug)]
-pub struct Forbidden;
+pub struct ForbiddenAddress;
 
 /// Connections are tasks of the node.
 #[derive(Clone)]
-pub struct Tasks(pub NodeContext);
+pub struct NodeTaskExecutor(pub NodeContext);
 
 /// The resolver of this machine.
 pub fn system_lookup() -> Lookup {
@@ -88,7 +88,7 @@ impl Service<Name> for Resolver {
             let mut found = found.await?;
             found.retain(|it| guard.as_ref().is_none_or(|guard| guard.permits(*it)));
             if found.is_empty() {
-                return Err(Forbidden.into());
+                return Err(ForbiddenAddress.into());
             }
             // The connector knows the port.
             let found: Vec<_> = found.into_iter().map(|it| SocketAddr::new(it, 0)).collect();
@@ -98,15 +98,15 @@ impl Service<Name> for Resolver {
     }
 }
 
-impl fmt::Display for Forbidden {
+impl fmt::Display for ForbiddenAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("the endpoint leads to a private or otherwise special address")
     }
 }
 
-impl Error for Forbidden {}
+impl Error for ForbiddenAddress {}
 
-impl<F> Executor<F> for Tasks
+impl<F> Executor<F> for NodeTaskExecutor
 where
     F: Future<Output: Send> + Send + 'static,
 {

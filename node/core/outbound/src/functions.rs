@@ -20,4 +20,4 @@ pub type CallFunction = Box<
 
 /// It is set by the part that runs functions. Clones share it.
 #[derive(Clone, Default)]
-pub struct Functions(pub Arc<OnceLock<CallFunction>>);
+pub struct FunctionInvoker(pub Arc<OnceLock<CallFunction>>);

@@ -15,7 +15,7 @@ mod unix;
 pub use client::{
     ConnectionPool, Connector, Egress, FetchError, PoolOptions, SocketPool, WebClient, retry_after,
 };
-pub use connect::{Forbidden, Lookup, Resolver, Tasks, system_lookup};
-pub use functions::{CallFunction, Functions};
-pub use guard::Guard;
+pub use connect::{ForbiddenAddress, Lookup, NodeTaskExecutor, Resolver, system_lookup};
+pub use functions::{CallFunction, FunctionInvoker};
+pub use guard::EgressGuard;
 pub use unix::UnixSocket;

@@ -11,19 +11,19 @@ use std::time::Duration;
 
 use backup::{RestoreRequest, Restorer};
 use boot::assembly::{
-    Connect, Founding, Line, Plan, Room, Running, Stamp, StampError, StartError, die,
-    over_shared_quic,
+    AssembledNode, AssemblyConfig, ConnectTransport, DataDirIdentity, DiskLimits,
+    FoundingParameters, StampError, StartError, TransportConfig, die, over_shared_quic,
 };
 use boot::bootstrap::{
-    Announcement, Meeting, MeetingError, PrepareRestore, Presence, Reception, Stage, announce, meet,
+    BootstrapStage, DiscoveryConfig, JoinHandler, MeetingError, NodeRegistration, PeerStatus,
+    PrepareRestore, announce, meet,
 };
-use boot::open_files::Files;
-use boot::sealing_keys;
+use boot::open_files::OpenFileBudget;
 use boot::secret::{OperatorToken, Secret, SecretError};
-use boot::world;
-use cluster::executor::Knobs;
+use boot::{sealing_keys, world};
+use cluster::executor::ExecutorLimits;
 use cluster::meta::Member;
-use cluster::placement::{Candidate, place};
+use cluster::placement::{PlacementCandidate, place};
 use cluster::slots::META;
 use cluster::transport::NodeId;
 use config::{Config, SettingError};
@@ -55,8 +55,8 @@ const READY_POLLS_MAX: u32 = 100;
 const REPLACE_AFTER: Duration = Duration::from_mins(10);
 
 /// A node that runs, and serves clients.
-pub struct Serving {
-    running: Running,
+pub struct ServingNode {
+    running: AssembledNode,
     gateway: Arc<Gateway>,
     router: axum::Router,
     certificates: HostCertificates,
@@ -73,7 +73,7 @@ pub struct Serving {
 
 /// How a node begins.
 #[derive(Clone, Copy)]
-pub struct Begin<'a> {
+pub struct StartMode<'a> {
     /// The backup that its cluster is to be founded from.
     pub restore: Option<&'a RestoreRequest>,
     /// Gets what the node waits for.
@@ -118,7 +118,7 @@ pub enum LaunchError {
     Start(#[from] StartError),
 }
 
-impl Serving {
+impl ServingNode {
     /// Founds or joins the cluster, and starts the services and the parts. Blocks: call it outside of every runtime.
     ///
     /// # Errors
@@ -128,12 +128,12 @@ impl Serving {
         config: &Config,
         secret: &Secret,
         mut program: Program,
-        begin: Begin<'_>,
+        begin: StartMode<'_>,
     ) -> Result<Self, LaunchError> {
         let (registry, mut parts) = program.configure(config)?;
         gateway::limits(config)?;
         let restorer = Restorer::new(config, secret, begin.restore, begin.waits)?;
-        let Joined { running, number, founding, is_founded_safe, lock } =
+        let JoinedNode { running, number, founding, is_founded_safe, lock } =
             join_cluster(config, secret, registry, begin, &restorer)?;
         // A node that joins learns only from its cluster which defaults hold.
         let safe = defaults::safe(config, &program, is_founded_safe)?;
@@ -249,10 +249,10 @@ impl Serving {
 }
 
 /// A node that runs as a member of its cluster, and serves no client yet.
-struct Joined {
-    running: Running,
+struct JoinedNode {
+    running: AssembledNode,
     number: NodeId,
-    founding: Option<Founding>,
+    founding: Option<FoundingParameters>,
     is_founded_safe: bool,
     lock: File,
 }
@@ -262,13 +262,13 @@ fn join_cluster(
     config: &Config,
     secret: &Secret,
     mut registry: Registry,
-    begin: Begin<'_>,
+    begin: StartMode<'_>,
     restorer: &Restorer<'_>,
-) -> Result<Joined, LaunchError> {
+) -> Result<JoinedNode, LaunchError> {
     let database = ledger::database(config)?;
     let authority = Arc::new(secret.authority(&config.cluster)?);
     let (socket, name) = (bind(config)?, name(config)?);
-    let mut stamp = Stamp::check(&config.data, &config.cluster, &name, world::disk())?;
+    let mut stamp = DataDirIdentity::check(&config.data, &config.cluster, &name, world::disk())?;
     let lock = lock(&config.data)?;
     if begin.restore.is_some_and(|it| !it.fits(&stamp)) {
         let why = format!("{} has the data of a cluster", config.data.display());
@@ -277,7 +277,7 @@ fn join_cluster(
     let me = presence(config, name.clone(), &stamp, &socket)?;
     let catalog = registry.catalog().cloned();
     let prepare: PrepareRestore<'_> = &|founding| restorer.prepare(founding, catalog.as_ref());
-    let number = meet(Meeting {
+    let number = meet(DiscoveryConfig {
         folder: &config.data,
         stamp: &mut stamp,
         me: me.clone(),
@@ -292,21 +292,22 @@ fn join_cluster(
     restorer.check(founding.as_ref()).map_err(MeetingError::Restore)?;
     registry.settings.sealer = sealer(config, secret)?;
     let fdb = database.map(|it| ledger::register(it, config, &stamp)).transpose()?;
-    let me = Presence { foundationdb: stamp.foundationdb.clone(), is_founded_safe, ..me };
-    let reception = Reception::new(me.clone(), founding.clone());
+    let me = PeerStatus { foundationdb: stamp.foundationdb.clone(), is_founded_safe, ..me };
+    let reception = JoinHandler::new(me.clone(), founding.clone());
     let (addresses, answer) = (reception.addresses(), reception.answer());
     let (disk, is_member) = (reception.own_disk(), reception.is_member());
-    let line = Line { authority, node: number, disk, is_member, socket, addresses, answer };
+    let line =
+        TransportConfig { authority, node: number, disk, is_member, socket, addresses, answer };
     let quic = Arc::default();
     let connect = over_shared_quic(line, Arc::clone(&quic));
     let founders = founding.as_ref().map_or_default(members);
-    let running = Running::start(Plan {
+    let running = AssembledNode::start(AssemblyConfig {
         fdb,
         ..plan(config, number, name, founders, Arc::new(registry), connect)
     })?;
     let router = running.node().router().clone();
     reception.open(router.clone());
-    let announcement = Announcement {
+    let announcement = NodeRegistration {
         number,
         me: me.at(&config.advertise),
         peers: config.peers.clone(),
@@ -319,7 +320,7 @@ fn join_cluster(
     let entered = running.handle().enter();
     running.context().spawn(async { die(&announce(router, announcement).await) });
     drop(entered);
-    Ok(Joined { running, number, founding, is_founded_safe, lock })
+    Ok(JoinedNode { running, number, founding, is_founded_safe, lock })
 }
 
 /// Waits while the release of the cluster is too old. Parts may write what no older program reads.
@@ -375,9 +376,9 @@ pub(crate) fn name(config: &Config) -> Result<String, LaunchError> {
 fn presence(
     config: &Config,
     name: String,
-    stamp: &Stamp,
+    stamp: &DataDirIdentity,
     socket: &UdpSocket,
-) -> Result<Presence, LaunchError> {
+) -> Result<PeerStatus, LaunchError> {
     let mut peers = config.peers.clone();
     if peers.is_empty() {
         // It is the only one, and finds itself on this machine.
@@ -392,9 +393,9 @@ fn presence(
     }
     let (zone, weight) = (config.zone.clone(), config.weight);
     let (shards, copies, disk) = (config.shards, config.copies, stamp.disk.clone());
-    let (release, stage) = (Release::NEWEST.0, Stage::Empty);
+    let (release, stage) = (Release::NEWEST.0, BootstrapStage::Empty);
     let foundationdb = config.foundationdb.as_ref().map(|_| String::new());
-    Ok(Presence {
+    Ok(PeerStatus {
         name,
         disk,
         zone,
@@ -410,11 +411,11 @@ fn presence(
 }
 
 /// The members that begin the meta group: those that the cluster will assign to it.
-fn members(founding: &Founding) -> Vec<Member> {
+fn members(founding: &FoundingParameters) -> Vec<Member> {
     let number = |place: usize| NodeId(u32::try_from(place + 1).expect("a few founders"));
     let founders = founding.founders.iter().enumerate();
     let candidates: Vec<_> =
-        founders.map(|(at, it)| Candidate::new(number(at), &it.zone, it.weight)).collect();
+        founders.map(|(at, it)| PlacementCandidate::new(number(at), &it.zone, it.weight)).collect();
     let placed = place(META, &candidates, usize::from(founding.copies));
     placed.iter().map(|it| Member { node: it.0, life: 1 }).collect()
 }
@@ -425,12 +426,12 @@ fn plan(
     name: String,
     founders: Vec<Member>,
     registry: Arc<Registry>,
-    connect: Connect,
-) -> Plan {
+    connect: ConnectTransport,
+) -> AssemblyConfig {
     let free_bytes_min = config.disk_free_min_mib << 20;
-    let (shares, knobs) = (config.memory_shares(), Knobs::default());
+    let (shares, knobs) = (config.memory_shares(), ExecutorLimits::default());
     let cores = available_parallelism().map_or(1, NonZero::get);
-    Plan {
+    AssemblyConfig {
         node,
         name,
         founders,
@@ -440,20 +441,20 @@ fn plan(
         engine: engine_fjall::Options {
             memory_bytes: shares.rows_mib << 20,
             free_bytes_min: free_bytes_min / 2,
-            files_max: Files::share(world::files_max()).rows,
+            files_max: OpenFileBudget::share(world::files_max()).rows,
             ..engine_fjall::Options::default()
         },
         fdb: None,
         threads: if config.threads == 0 { cores } else { config.threads },
         connect,
         registry,
-        knobs: Knobs { live_max: knobs.live_max.min(shares.entities_max), ..knobs },
+        knobs: ExecutorLimits { live_max: knobs.live_max.min(shares.entities_max), ..knobs },
         timing: Timing::default(),
         replace_after: REPLACE_AFTER,
-        room: Room {
+        room: DiskLimits {
             free_bytes_min,
             cache_bytes_max: shares.runtime_cache_mib << 20,
-            ..Room::default()
+            ..DiskLimits::default()
         },
         watch: Arc::new(|_| {}),
         on_failure: Arc::new(die),

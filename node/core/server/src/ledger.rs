@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use boot::assembly::Stamp;
+use boot::assembly::DataDirIdentity;
 use config::Config;
 use fdb::port::Database;
 use fdb::{Fdb, RegisterError};
@@ -29,7 +29,7 @@ pub(crate) fn database(config: &Config) -> Result<Option<Arc<dyn Database>>, Lau
 pub(crate) fn register(
     database: Arc<dyn Database>,
     config: &Config,
-    stamp: &Stamp,
+    stamp: &DataDirIdentity,
 ) -> Result<Fdb, LaunchError> {
     let cluster = (stamp.foundationdb.as_deref().unwrap_or_default(), config.cluster.as_str());
     let cache_bytes = usize::try_from(config.memory_shares().rows_mib << 20).unwrap_or(usize::MAX);

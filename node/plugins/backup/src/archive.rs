@@ -12,7 +12,7 @@ use std::io;
 use std::path::Path as FolderPath;
 use std::sync::Arc;
 
-use blob_store::settings::Place;
+use blob_store::settings::BlobStoreLocation;
 use blob_store::{BlobName, BlobStore, ByteStream};
 use boot::secret::Secret;
 use bytes::{Buf, Bytes};
@@ -27,7 +27,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tasks::Shared;
 
-use self::writing::Writer;
+use self::writing::ArchiveWriter;
 use crate::encryption::{Identities, KeyPair};
 use crate::manifest::Manifest;
 use crate::object::{BLOBS, CHUNKS, ENCRYPTED, MANIFESTS, Object, Stamp, chain_folder, chains};
@@ -59,7 +59,7 @@ pub struct Archive {
     identities: Option<Arc<Identities>>,
     /// Those that are derived from the cluster's secrets.
     derived: Vec<Arc<Identities>>,
-    writer: Arc<Writer>,
+    writer: Arc<ArchiveWriter>,
     /// By the hashes of chunks, which several chains share.
     blob_rows: Arc<Shared<BTreeMap<String, BlobRows>>>,
 }
@@ -72,7 +72,7 @@ pub(crate) fn append(chunk: &mut Vec<u8>, record: &[u8]) {
 
 impl Archive {
     /// Opens a target. A folder is made if it is not there.
-    pub(crate) fn open(place: &Place) -> Result<Self, Problem> {
+    pub(crate) fn open(place: &BlobStoreLocation) -> Result<Self, Problem> {
         let root = place.open(FolderPath::new(""));
         let root =
             root.map_err(|why| TARGET_FAILED.because(format!("The target cannot be used: {why}")))?;
@@ -94,7 +94,7 @@ impl Archive {
     /// # Errors
     ///
     /// The target or the file cannot be read.
-    pub fn read(place: &Place, identity: Option<&FolderPath>) -> Result<Self, Problem> {
+    pub fn read(place: &BlobStoreLocation, identity: Option<&FolderPath>) -> Result<Self, Problem> {
         if !place.place.starts_with("s3://") && !FolderPath::new(&place.place).is_dir() {
             return Err(NOT_FOUND.because(format!("{} is no folder on this machine.", place.place)));
         }

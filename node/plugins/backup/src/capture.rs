@@ -40,25 +40,25 @@ const LOG_PERIOD: Duration = Duration::from_secs(5);
 const MISSING_MAX: usize = 1_000;
 
 /// What captures work with.
-pub(crate) struct Context<'a> {
+pub(crate) struct CaptureContext<'a> {
     pub(crate) archive: &'a Archive,
     pub(crate) client: &'a Client,
     pub(crate) blobs: Option<&'a BlobSource>,
     pub(crate) export: Export,
     pub(crate) extras: Extras,
-    pub(crate) pace: Arc<Pace>,
+    pub(crate) pace: Arc<ReadThrottle>,
     pub(crate) written_bytes: &'a AtomicU64,
 }
 
 /// Limits the rate at which snapshots and blobs are read.
-pub(crate) struct Pace {
+pub(crate) struct ReadThrottle {
     bytes_per_second: u64,
     next: Shared<Instant>,
 }
 
 /// A manifest in the making.
 pub(crate) struct Capture<'a> {
-    cx: &'a Context<'a>,
+    cx: &'a CaptureContext<'a>,
     manifest: Manifest,
     /// Named by its rows, and perhaps not in the archive.
     blobs: BTreeSet<BlobName>,
@@ -67,7 +67,10 @@ pub(crate) struct Capture<'a> {
 
 impl<'a> Capture<'a> {
     /// Begins a new chain. It takes over the sound blobs of the chain before it, which has just been checked.
-    pub(crate) async fn begin(cx: &'a Context<'a>, before: &Chain) -> Result<Increment, Problem> {
+    pub(crate) async fn begin(
+        cx: &'a CaptureContext<'a>,
+        before: &Chain,
+    ) -> Result<Increment, Problem> {
         let roster = cx.client.router().roster();
         let splits = roster.splits.values().map(|it| it.parent).collect();
         let mut it = Self::new(cx, Manifest { splits, ..Manifest::default() });
@@ -80,7 +83,10 @@ impl<'a> Capture<'a> {
     }
 
     /// Continues a chain with the logs since its last manifest.
-    pub(crate) async fn extend(cx: &'a Context<'a>, chain: &Chain) -> Result<Increment, Problem> {
+    pub(crate) async fn extend(
+        cx: &'a CaptureContext<'a>,
+        chain: &Chain,
+    ) -> Result<Increment, Problem> {
         let last = chain.last.clone().expect("a chain that is continued has a manifest");
         let blobs = last.missing_blobs();
         let shards =
@@ -94,7 +100,7 @@ impl<'a> Capture<'a> {
         it.finish(chain).await
     }
 
-    fn new(cx: &'a Context<'a>, manifest: Manifest) -> Self {
+    fn new(cx: &'a CaptureContext<'a>, manifest: Manifest) -> Self {
         let roster = cx.client.router().roster();
         let (release, cluster) = (roster.release().0, roster.cluster.name.clone());
         Self {
@@ -240,7 +246,7 @@ impl<'a> Capture<'a> {
     }
 }
 
-impl Context<'_> {
+impl CaptureContext<'_> {
     async fn put_chunk(&self, chunk: &[u8]) -> Result<String, Problem> {
         let (hash, written) = self.archive.put_chunk(chunk).await?;
         self.written_bytes.fetch_add(written, Relaxed);
@@ -293,7 +299,7 @@ impl Context<'_> {
     }
 }
 
-impl Pace {
+impl ReadThrottle {
     pub(crate) fn new(bytes_per_second: u64) -> Self {
         Self { bytes_per_second, next: Shared::new(Instant::now()) }
     }

@@ -32,20 +32,20 @@ pub(crate) struct Chain {
     pub(crate) last: Option<Manifest>,
     /// A chain with any is not continued.
     pub(crate) damaged: BTreeSet<Object>,
-    folders: BTreeMap<String, Folder>,
+    folders: BTreeMap<String, ChainListing>,
     /// A few of its first chunks, which a clean-up by age removes before the others.
     oldest: Vec<Object>,
 }
 
 /// The objects of a chain that one listing shows.
 #[derive(Default)]
-struct Folder {
-    objects: BTreeMap<Object, Entry>,
+struct ChainListing {
+    objects: BTreeMap<Object, ChainEntry>,
     /// The listing that is under way.
     listing: Option<Listing>,
 }
 
-struct Entry {
+struct ChainEntry {
     stamp: Option<Stamp>,
     /// Whether the listing under way has yet to show it.
     is_awaited: bool,
@@ -77,7 +77,7 @@ impl Chain {
                 self.oldest.push(object.clone());
             }
             let folder = self.folders.entry(object.folder()).or_default();
-            folder.objects.insert(object, Entry { stamp, is_awaited: false });
+            folder.objects.insert(object, ChainEntry { stamp, is_awaited: false });
         }
     }
 
@@ -140,12 +140,12 @@ impl Chain {
         Ok(())
     }
 
-    fn entry(&mut self, object: &Object) -> Option<&mut Entry> {
+    fn entry(&mut self, object: &Object) -> Option<&mut ChainEntry> {
         self.folders.get_mut(&object.folder())?.objects.get_mut(object)
     }
 }
 
-impl Folder {
+impl ChainListing {
     fn begin(&mut self, listing: Listing) -> Listing {
         for entry in self.objects.values_mut() {
             entry.is_awaited = true;

@@ -15,7 +15,7 @@ use runtime::calls::call;
 use runtime::client::Client;
 
 use crate::archive::Archive;
-use crate::moment::{Moment, Progress};
+use crate::moment::{ProgressReporter, RestorePoint};
 use crate::problems::{DAMAGED, TARGET_FAILED, retry, unavailable};
 
 /// The tables of the keyring that have a row for each key, by its id.
@@ -54,7 +54,7 @@ impl LaterDeletions {
     /// Compares a moment with the newest one that can be read. If they `are_repeated`, only damage excuses a later backup.
     pub(crate) async fn find(
         archive: &Archive,
-        moment: &Moment,
+        moment: &RestorePoint,
         are_repeated: bool,
         report: &dyn Fn(&str),
     ) -> Result<Self, Problem> {
@@ -135,12 +135,12 @@ async fn existing_at(
     at: Time,
     report: &dyn Fn(&str),
 ) -> Result<Existing, Problem> {
-    existing(&Moment::open(archive, at).await?, report).await
+    existing(&RestorePoint::open(archive, at).await?, report).await
 }
 
-async fn existing(moment: &Moment, report: &dyn Fn(&str)) -> Result<Existing, Problem> {
+async fn existing(moment: &RestorePoint, report: &dyn Fn(&str)) -> Result<Existing, Problem> {
     let what = format!("reading the accounts and keys of {}", moment.at);
-    let progress = Progress::new(report, &what, moment.chunk_count(moment.shard_ids()));
+    let progress = ProgressReporter::new(report, &what, moment.chunk_count(moment.shard_ids()));
     let mut all = Existing::new();
     for shard in moment.shard_ids() {
         // Of each shard apart: during a split one removes a row that another one has.

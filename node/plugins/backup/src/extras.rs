@@ -2,13 +2,12 @@
 //!
 //! They are JSON, cut into the rows of chunks, so they are encrypted and checked like any others.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use boot::secret::Secret;
 use bytes::Bytes;
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::record::Write;
 use cluster::transport::NodeId;
 use entity::Problem;
@@ -46,7 +45,11 @@ pub(crate) struct Extras {
 
 impl Extras {
     /// Those of a cluster, as some of its data folders have them.
-    pub(crate) fn of(roster: &Roster, folders: &[PathBuf], secret: Option<&Secret>) -> Self {
+    pub(crate) fn of(
+        roster: &ClusterMetadata,
+        folders: &[PathBuf],
+        secret: Option<&Secret>,
+    ) -> Self {
         let mut it =
             Self { secret: secret.map(digest), left_out: placement(roster), ..Self::default() };
         it.alerts = it.gather(folders, ALERTS, |bytes| {
@@ -144,7 +147,7 @@ fn digest(secret: &Secret) -> String {
 }
 
 /// What operators have set for the nodes of a cluster.
-fn placement(roster: &Roster) -> Vec<String> {
+fn placement(roster: &ClusterMetadata) -> Vec<String> {
     let name = |node: &NodeId| roster.nodes.get(node).map_or("a removed node", |it| &it.name);
     let weights = roster.nodes.values().filter(|it| it.weight != USUAL_WEIGHT);
     let weights = weights.map(|it| format!("the weight {} of {}", it.weight, it.name));

@@ -8,8 +8,7 @@ use std::time::Duration;
 use blob_store::BlobSource;
 use boot::secret::Secret;
 use cluster::meta::MetaKey;
-use cluster::meta::api::BackupError;
-use cluster::meta::api::{Describe, Description};
+use cluster::meta::api::{BackupError, Describe, Description};
 use cluster::meta::backups::{BACKUP_LEASE, EndBackup, LeaseBackup};
 use cluster::slots::META;
 use entity::{Id, Problem, Refusal, Time, data};
@@ -19,7 +18,7 @@ use runtime::client::Client;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::archive::{Archive, unless_damaged};
-use crate::capture::{Capture, Context, Pace};
+use crate::capture::{Capture, CaptureContext, ReadThrottle};
 use crate::chain::Chain;
 use crate::extras::Extras;
 use crate::local;
@@ -31,7 +30,7 @@ use crate::problems::{
 use crate::retention::{collect_garbage, expire};
 use crate::settings::Settings;
 use crate::verification::{Damage, verify};
-use crate::warnings::Findings;
+use crate::warnings::BackupFindings;
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -85,7 +84,7 @@ pub(crate) struct BackupReport {
 
 /// The trigger of a backup.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum Occasion {
+pub(crate) enum BackupTrigger {
     /// An operator, who gets new snapshots: they have every chunk verified.
     Command,
     /// The schedule, which mostly copies the logs.
@@ -100,22 +99,22 @@ pub(crate) struct TargetCache {
     oldest: Option<(Time, Instant)>,
 }
 
-pub(crate) struct Job<'a> {
+pub(crate) struct BackupJob<'a> {
     pub(crate) client: &'a Client,
     pub(crate) blobs: Option<&'a BlobSource>,
     pub(crate) settings: &'a Settings,
     pub(crate) secret: &'a Secret,
     /// The data folder of the node.
     pub(crate) folder: &'a Path,
-    pub(crate) findings: &'a Findings,
+    pub(crate) findings: &'a BackupFindings,
     /// What a scheduled verification has found since the last backup.
     pub(crate) suspects: Damage,
     pub(crate) order: &'a StartBackup,
-    pub(crate) occasion: Occasion,
+    pub(crate) occasion: BackupTrigger,
     pub(crate) written_bytes: &'a AtomicU64,
 }
 
-impl Job<'_> {
+impl BackupJob<'_> {
     pub(crate) async fn run(&self, cache: &mut TargetCache) -> Result<BackupReport, Problem> {
         let router = self.client.router();
         if let Some(why) = router.lost_quorum(META..) {
@@ -142,7 +141,7 @@ impl Job<'_> {
         let ended = retry(async || call(client, &MetaKey, &end).await.map_err(unavailable)).await;
         let (report, unremoved) = done?;
         ended?.map_err(|it| it.problem())?;
-        let unremoved = unremoved.filter(|_| self.occasion == Occasion::Command);
+        let unremoved = unremoved.filter(|_| self.occasion == BackupTrigger::Command);
         unremoved.map_or(Ok(report), |why| Err(RETENTION_FAILED.because(why)))
     }
 
@@ -198,10 +197,10 @@ impl Job<'_> {
             hold_seconds: HOLD_SECONDS
                 .saturating_add(u32::from(is_scheduled) * settings.every_seconds.get()),
         };
-        let pace = Arc::new(Pace::new(u64::from(settings.mib_per_second.get()) << 20));
+        let pace = Arc::new(ReadThrottle::new(u64::from(settings.mib_per_second.get()) << 20));
         let folders = [self.folder.to_owned()];
         let extras = Extras::of(&client.router().roster(), &folders, Some(self.secret));
-        let cx = Context { archive, client, blobs, export, extras, pace, written_bytes };
+        let cx = CaptureContext { archive, client, blobs, export, extras, pace, written_bytes };
         let captured = self.capture(&cx, cache, &mut damage).await;
         if !is_scheduled {
             // No next backup is near, so the logs need not wait for one.
@@ -276,7 +275,7 @@ impl Job<'_> {
         if self.is_local() {
             return local::check_room(self.client.node().disk());
         }
-        let needed = if self.occasion == Occasion::Command {
+        let needed = if self.occasion == BackupTrigger::Command {
             target.parent().unwrap_or(target)
         } else {
             target
@@ -291,7 +290,7 @@ impl Job<'_> {
     /// that is due, a shard was split, or the recipients have changed.
     async fn capture(
         &self,
-        cx: &Context<'_>,
+        cx: &CaptureContext<'_>,
         cache: &mut TargetCache,
         damage: &mut Damage,
     ) -> Result<(), Problem> {
@@ -316,7 +315,7 @@ impl Job<'_> {
             match Capture::extend(cx, chain).await {
                 Ok(increment) => {
                     chain.add(increment);
-                    if self.occasion == Occasion::Schedule && !chain.last.iter().any(is_long) {
+                    if self.occasion == BackupTrigger::Schedule && !chain.last.iter().any(is_long) {
                         return Ok(());
                     }
                 }

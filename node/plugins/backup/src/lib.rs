@@ -31,7 +31,7 @@ pub use archive::{Archive, BLOBS_AT_ONCE, unless_damaged};
 pub use blob_store::BlobSource;
 pub use encryption::KeyPair;
 pub use local::LOCAL;
-pub use moment::{Moment, Progress};
+pub use moment::{ProgressReporter, RestorePoint};
 pub use offline::{ChainSummary, OfflineTarget, TargetContents};
 pub use part::Backup;
 pub use problems::{DAMAGED, FOLDER_FAILED, NOT_FOUND, SOURCE_UNKNOWN, retry, unavailable};

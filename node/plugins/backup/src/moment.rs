@@ -19,7 +19,7 @@ use crate::problems::{DAMAGED, NOT_FOUND};
 const REPORT_PERIOD: Duration = Duration::from_secs(1);
 
 /// The backup of a moment.
-pub struct Moment {
+pub struct RestorePoint {
     /// Its time.
     pub at: Time,
     /// It reads the chunks and blobs of the chain.
@@ -33,7 +33,7 @@ pub struct Moment {
 }
 
 /// Counts the steps of some work, and reports them as `WHAT: N of M`.
-pub struct Progress<'a> {
+pub struct ProgressReporter<'a> {
     report: &'a dyn Fn(&str),
     what: &'a str,
     total: usize,
@@ -41,7 +41,7 @@ pub struct Progress<'a> {
     due: Cell<Instant>,
 }
 
-impl Moment {
+impl RestorePoint {
     /// The latest time up to `until` that an archive can restore.
     ///
     /// # Errors
@@ -118,7 +118,7 @@ impl Moment {
     pub fn records<'a>(
         &'a self,
         shard: ShardId,
-        progress: &'a Progress<'a>,
+        progress: &'a ProgressReporter<'a>,
     ) -> impl Stream<Item = Result<Record, Problem>> + Unpin {
         let chunks = stream::iter(&self.shards[shard.0 as usize]).map(|it| self.archive.chunk(it));
         let chunks = chunks.buffered(CHUNKS_AT_ONCE).inspect_ok(|_| progress.add(1));
@@ -126,7 +126,7 @@ impl Moment {
     }
 }
 
-impl<'a> Progress<'a> {
+impl<'a> ProgressReporter<'a> {
     /// Begins work of `total` steps.
     pub fn new(report: &'a dyn Fn(&str), what: &'a str, total: usize) -> Self {
         Self { report, what, total, done: Cell::new(0), due: Cell::new(Instant::now()) }

@@ -25,14 +25,14 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::archive::Archive;
-use crate::capture::Pace;
-use crate::job::{BackupReport, Job, Occasion, StartBackup, TargetCache};
+use crate::capture::ReadThrottle;
+use crate::job::{BackupJob, BackupReport, BackupTrigger, StartBackup, TargetCache};
 use crate::local;
 use crate::settings::{SECTION, Settings, check_target};
 use crate::thread::run_apart;
 use crate::verification::{Damage, verify};
 use crate::warnings::{
-    BackupWarning, Findings, ManualBackup, manual_failure, unless_recent, warning,
+    BackupFindings, BackupWarning, ManualBackup, manual_failure, unless_recent, warning,
 };
 
 const PATH: &str = "/v2/operator/backups";
@@ -56,14 +56,14 @@ const FIRST_PAUSE_MAX: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub struct Backup(Settings);
 
-struct Backups {
+struct BackupService {
     client: Client,
     blobs: Option<BlobSource>,
     settings: Settings,
-    state: Shared<State>,
+    state: Shared<BackupServiceState>,
     secret: Secret,
     folder: PathBuf,
-    findings: Findings,
+    findings: BackupFindings,
     ordered: Notify,
     /// Notified by each complete scheduled backup.
     backed_up: Notify,
@@ -73,7 +73,7 @@ struct Backups {
 }
 
 #[derive(Default)]
-struct State {
+struct BackupServiceState {
     /// The backup that an operator waits for.
     order: Option<StartBackup>,
     ordered: Option<Result<BackupReport, BackupFailure>>,
@@ -162,7 +162,7 @@ impl Part for Backup {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let (state, findings, ordered, backed_up, watched, written_bytes) = Default::default();
-        let backups = Arc::new(Backups {
+        let backups = Arc::new(BackupService {
             client: node.gateway.client.clone(),
             blobs: node.find(),
             settings: self.0.with_secret(node.secret)?,
@@ -212,7 +212,7 @@ impl Part for Backup {
     }
 }
 
-impl Backups {
+impl BackupService {
     fn order(&self, order: StartBackup) -> Result<(), Problem> {
         check_target(&order.target)
             .map_err(|why| INVALID_INPUT.because(format!("target: {why}.")))?;
@@ -362,7 +362,7 @@ impl Backups {
             if let Some(order) = self.state.with(|it| it.order.clone()) {
                 let mut other = TargetCache::default();
                 let cache = if order.target == *target { &mut cache } else { &mut other };
-                let done = self.make(&order, Occasion::Command, cache, Damage::new()).await;
+                let done = self.make(&order, BackupTrigger::Command, cache, Damage::new()).await;
                 if let Err(failure) = &done {
                     self.note_manual_failure(&failure.detail);
                 }
@@ -378,7 +378,7 @@ impl Backups {
             {
                 let suspects = self.state.with(|it| it.suspects.clone());
                 let damage = suspects.clone().unwrap_or_default();
-                let done = self.make(&scheduled, Occasion::Schedule, &mut cache, damage).await;
+                let done = self.make(&scheduled, BackupTrigger::Schedule, &mut cache, damage).await;
                 if done.is_ok() {
                     self.state.with(|it| it.suspects.take_if(|_| suspects.is_some()));
                     self.backed_up.notify_waiters();
@@ -435,7 +435,7 @@ impl Backups {
         if !is_due(last) {
             return Ok(());
         }
-        let pace = Pace::new(u64::from(mib_per_second.get()) << 20);
+        let pace = ReadThrottle::new(u64::from(mib_per_second.get()) << 20);
         let damage = verify(&archive, async |bytes| pace.wait(bytes).await).await?.damage;
         let now = client.now();
         self.findings.note_damage(target, now, &damage);
@@ -451,14 +451,14 @@ impl Backups {
     async fn make(
         &self,
         order: &StartBackup,
-        occasion: Occasion,
+        occasion: BackupTrigger,
         cache: &mut TargetCache,
         suspects: Damage,
     ) -> Result<BackupReport, BackupFailure> {
         let unwatched = AtomicU64::new(0);
         let written_bytes =
-            if occasion == Occasion::Command { &self.written_bytes } else { &unwatched };
-        let job = Job {
+            if occasion == BackupTrigger::Command { &self.written_bytes } else { &unwatched };
+        let job = BackupJob {
             client: &self.client,
             blobs: self.blobs.as_ref(),
             settings: &self.settings,

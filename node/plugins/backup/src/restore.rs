@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use blob_store::{BlobName, BlobSource, BlobStore};
-use boot::assembly::{Founding, Restoring, Stamp};
+use boot::assembly::{DataDirIdentity, FoundingParameters, RestoreMarker};
 use boot::secret::Secret;
 use boot::world;
-use cluster::backup::{BrokenLink, Cut};
+use cluster::backup::{BrokenLink, ConsistentCut};
 use cluster::executor::EventGap;
 use cluster::meta::application::InheritCatalog;
 use cluster::meta::backups::{RestoreStage, SetRestore};
@@ -32,7 +32,7 @@ use tokio::time::{sleep, timeout};
 use crate::archive::{Archive, unless_damaged};
 use crate::deletions::LaterDeletions;
 use crate::extras::Extras;
-use crate::moment::{Moment, Progress};
+use crate::moment::{ProgressReporter, RestorePoint};
 use crate::problems::{
     DAMAGED, FOLDER_FAILED, NAME_IN_USE, PEERS_DIFFER, TARGET_FAILED, retry, store_missing,
     unavailable,
@@ -77,7 +77,7 @@ pub struct RestoreRequest {
 
 impl RestoreRequest {
     /// Whether a data folder is empty, or has this very restore: the line that began it may start the node again.
-    pub fn fits(&self, stamp: &Stamp) -> bool {
+    pub fn fits(&self, stamp: &DataDirIdentity) -> bool {
         let begun = stamp.founding.as_ref().and_then(|it| it.restore.as_ref());
         stamp.number.is_none()
             || begun.is_some_and(|it| {
@@ -96,14 +96,14 @@ pub struct Restorer<'a> {
     report: &'a dyn Fn(&str),
     /// Whether the node has never run.
     is_first_start: bool,
-    verified: OnceCell<Verified>,
+    verified: OnceCell<VerifiedBackup>,
 }
 
 /// A backup whose rows were all read once.
-struct Verified {
-    moment: Moment,
+struct VerifiedBackup {
+    moment: RestorePoint,
     extras: Extras,
-    cut: Cut,
+    cut: ConsistentCut,
     blobs: BTreeSet<BlobName>,
     deletions: LaterDeletions,
 }
@@ -140,7 +140,7 @@ impl<'a> Restorer<'a> {
     /// The backup is not there, is damaged, or does not fit the program; nothing has changed then.
     pub fn prepare(
         &self,
-        founding: &mut Founding,
+        founding: &mut FoundingParameters,
         program: Option<&Catalog>,
     ) -> Result<(), Problem> {
         let Some(RestoreRequest { target, until, is_paused, undoes_deletions, .. }) =
@@ -155,7 +155,7 @@ impl<'a> Restorer<'a> {
         let runtime = Builder::new_current_thread().enable_all().build();
         runtime.map_err(|it| TARGET_FAILED.because(it.to_string()))?.block_on(async {
             let archive = self.open(&target)?;
-            let at = Moment::latest(&archive, &target, until).await?;
+            let at = RestorePoint::latest(&archive, &target, until).await?;
             if let Some(until) = until.filter(|it| *it > at) {
                 tracing::warn!(%until, %at, "no backup covers --until; restoring the latest moment before it");
             }
@@ -163,7 +163,7 @@ impl<'a> Restorer<'a> {
                 tracing::warn!(manifest = %lost.path(), "backup_damaged: the target has lost the last backups of a chain");
             }
             let verified = self.verified(&archive, at, undoes_deletions).await;
-            let Verified { moment, deletions, .. } = match verified {
+            let VerifiedBackup { moment, deletions, .. } = match verified {
                 Err(it) if it.class == DAMAGED => return Err(with_alternative(&archive, at, it).await),
                 verified => verified?,
             };
@@ -172,7 +172,7 @@ impl<'a> Restorer<'a> {
             founding.shards = moment.founded();
             // Positions of any other cluster have another epoch, also if it is restored from the same backup.
             let incarnation = world::chance().max(2);
-            founding.restore = Some(Restoring { target, until, at, incarnation, is_paused, undoes_deletions });
+            founding.restore = Some(RestoreMarker { target, until, at, incarnation, is_paused, undoes_deletions });
             Ok(())
         })
     }
@@ -182,7 +182,7 @@ impl<'a> Restorer<'a> {
     /// # Errors
     ///
     /// The first peer has begun the restore without a pause.
-    pub fn check(&self, founding: Option<&Founding>) -> Result<(), Problem> {
+    pub fn check(&self, founding: Option<&FoundingParameters>) -> Result<(), Problem> {
         let is_paused = founding.and_then(|it| it.restore.as_ref()).is_some_and(|it| it.is_paused);
         if self.request.is_some_and(|it| it.is_paused) && !is_paused {
             return Err(PEERS_DIFFER.because(
@@ -197,7 +197,7 @@ impl<'a> Restorer<'a> {
     /// # Errors
     ///
     /// The backup cannot be read any more.
-    pub async fn rows(&self, client: &Client, restoring: &Restoring) -> Result<(), Problem> {
+    pub async fn rows(&self, client: &Client, restoring: &RestoreMarker) -> Result<(), Problem> {
         if self.is_first_start {
             self.warn_of_foreign_target().await;
         }
@@ -225,7 +225,7 @@ impl<'a> Restorer<'a> {
             }
             repeat_splits(client, moment.shards.len(), &moment.manifest.splits).await?;
             let chunks = moment.chunk_count(moment.shard_ids());
-            let progress = Progress::new(self.report, "restoring rows", chunks);
+            let progress = ProgressReporter::new(self.report, "restoring rows", chunks);
             let imports = stream::iter(moment.shard_ids())
                 .map(|it| verified.import(client, it, restoring.incarnation, &progress));
             imports.buffer_unordered(SHARDS_AT_ONCE).try_collect::<()>().await
@@ -245,13 +245,13 @@ impl<'a> Restorer<'a> {
         &self,
         client: &Client,
         source: Option<&BlobSource>,
-        restoring: &Restoring,
+        restoring: &RestoreMarker,
     ) -> Result<(), Problem> {
         let import = async |archive: Archive| {
-            let Verified { moment, blobs, deletions, .. } =
+            let VerifiedBackup { moment, blobs, deletions, .. } =
                 self.verified(&archive, restoring.at, restoring.undoes_deletions).await?;
             if let Some(BlobSource { store, .. }) = source {
-                let progress = Progress::new(self.report, "restoring blobs", blobs.len());
+                let progress = ProgressReporter::new(self.report, "restoring blobs", blobs.len());
                 let copies =
                     stream::iter(blobs).map(|it| self.restore_blob(&moment.archive, store, *it));
                 let copies = copies.buffer_unordered(BLOBS_AT_ONCE);
@@ -299,12 +299,13 @@ impl<'a> Restorer<'a> {
     async fn stage(
         &self,
         client: &Client,
-        restoring: &Restoring,
+        restoring: &RestoreMarker,
         stage: RestoreStage,
         work: impl AsyncFnOnce(Archive) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
         let (router, mut rosters) = (client.router(), client.router().rosters());
-        let is_past = |it: &cluster::meta::Roster| it.cluster.incarnation > 0 && it.restore > stage;
+        let is_past =
+            |it: &cluster::meta::ClusterMetadata| it.cluster.incarnation > 0 && it.restore > stage;
         if is_past(&router.roster()) {
             return Ok(());
         }
@@ -365,9 +366,9 @@ impl<'a> Restorer<'a> {
         archive: &Archive,
         at: Time,
         undoes_deletions: bool,
-    ) -> Result<&Verified, Problem> {
+    ) -> Result<&VerifiedBackup, Problem> {
         let verify = async || {
-            let moment = Moment::open(archive, at).await?;
+            let moment = RestorePoint::open(archive, at).await?;
             let cluster = &moment.manifest.cluster;
             // Name and secret are all that nodes know each other by.
             if *cluster == self.config.cluster {
@@ -375,12 +376,12 @@ impl<'a> Restorer<'a> {
                     "The backup is of the cluster {cluster}. Set another `cluster` on all new nodes and empty their data folders, so that no old node that starts again is taken for one of them."
                 )));
             }
-            let (mut cut, mut blobs) = (Cut::new(at), BTreeSet::new());
+            let (mut cut, mut blobs) = (ConsistentCut::new(at), BTreeSet::new());
             let extras = Extras::load(&moment.archive, &moment.extras).await?;
             self.warn_of_losses(&extras);
             let what = format!("verifying the backup of {at}");
             let progress =
-                Progress::new(self.report, &what, moment.chunk_count(moment.shard_ids()));
+                ProgressReporter::new(self.report, &what, moment.chunk_count(moment.shard_ids()));
             for shard in moment.shard_ids() {
                 // Of each shard apart: during a split one removes a row that another one has.
                 let (mut records, mut named) = (moment.records(shard, &progress), BTreeSet::new());
@@ -405,19 +406,19 @@ impl<'a> Restorer<'a> {
             })?;
             let deletions =
                 LaterDeletions::find(archive, &moment, !undoes_deletions, self.report).await?;
-            Ok(Verified { moment, extras, cut, blobs, deletions })
+            Ok(VerifiedBackup { moment, extras, cut, blobs, deletions })
         };
         self.verified.get_or_try_init(verify).await
     }
 }
 
-impl Verified {
+impl VerifiedBackup {
     async fn import(
         &self,
         client: &Client,
         shard: ShardId,
         incarnation: u64,
-        progress: &Progress<'_>,
+        progress: &ProgressReporter<'_>,
     ) -> Result<(), Problem> {
         let (at, mut gap) = (self.moment.at, EventGap::default());
         let (now, mut import) = (client.now().max(at), Import::new(client.node(), shard, at));

@@ -4,7 +4,7 @@ use std::num::NonZero;
 use std::path::Path;
 
 use blob_store::S3Options;
-use blob_store::settings::{Place, check_supported};
+use blob_store::settings::{BlobStoreLocation, check_supported};
 use boot::secret::Secret;
 use config::{Config, Section, SettingError};
 use serde::Deserialize;
@@ -83,9 +83,9 @@ impl Settings {
     }
 
     /// A target, with the S3 service of these settings.
-    pub fn place(&self, target: &str) -> Place {
+    pub fn place(&self, target: &str) -> BlobStoreLocation {
         let Self { endpoint, region, access_key_id, secret_access_key_file, s3, .. } = self.clone();
-        Place {
+        BlobStoreLocation {
             place: target.to_owned(),
             endpoint,
             region,

@@ -28,7 +28,7 @@ pub(crate) async fn verify(
     on_read: impl AsyncFn(u64),
 ) -> Result<Verification, Problem> {
     let (mut found, mut reader) =
-        (Verification::default(), Reader { on_read, sound: BTreeMap::new() });
+        (Verification::default(), VerifyingReader { on_read, sound: BTreeMap::new() });
     for (from, untils) in archive.chains().await?.into_iter().rev() {
         let (mut damage, mut sound_until) = (Damage::new(), None);
         for it in increments(archive, from, &untils).await? {
@@ -75,13 +75,13 @@ pub(crate) async fn lost_ends(archive: &Archive) -> Result<Vec<Object>, Problem>
 }
 
 /// Reads sound objects only once, however many chains have them.
-struct Reader<F> {
+struct VerifyingReader<F> {
     on_read: F,
     /// By [`Archive::prefix`].
     sound: BTreeMap<String, BTreeSet<Object>>,
 }
 
-impl<F: AsyncFn(u64)> Reader<F> {
+impl<F: AsyncFn(u64)> VerifyingReader<F> {
     async fn read(
         &mut self,
         archive: &Archive,

@@ -41,21 +41,21 @@ pub(crate) struct ManualBackup {
 
 /// What this node has found in targets, by target and code.
 #[derive(Default)]
-pub(crate) struct Findings(Shared<BTreeMap<(String, &'static str), Finding>>);
+pub(crate) struct BackupFindings(Shared<BTreeMap<(String, &'static str), BackupFinding>>);
 
-struct Finding {
+struct BackupFinding {
     at: Time,
     detail: String,
     damaged: usize,
 }
 
-impl Findings {
+impl BackupFindings {
     /// Notes a finding, or ends it if there is no detail.
     pub(crate) fn set(&self, target: &str, code: &'static str, at: Time, detail: Option<String>) {
         let key = (target.to_owned(), code);
         if let Some(detail) = detail {
             tracing::warn!(code, detail, "a backup target needs attention");
-            self.0.with(|it| it.insert(key, Finding { at, detail, damaged: 0 }));
+            self.0.with(|it| it.insert(key, BackupFinding { at, detail, damaged: 0 }));
         } else {
             self.0.with(|it| it.remove(&key));
         }
@@ -75,7 +75,7 @@ impl Findings {
             "Objects of {target} were found damaged or missing at {at}: {damaged}, such as {first}. Later backups do not build on them; `roost backups verify` shows which earlier ones are lost. Check the disk, and look for a clean-up job or a lifecycle rule."
         );
         let key = (target.to_owned(), DAMAGED.code);
-        self.0.with(|it| it.insert(key, Finding { at, detail, damaged }));
+        self.0.with(|it| it.insert(key, BackupFinding { at, detail, damaged }));
     }
 
     /// The warnings, and how many damaged objects they are about.

@@ -7,5 +7,5 @@ mod namespaces;
 mod part;
 mod socket;
 
-pub use knobs::Knobs;
+pub use knobs::SessionLimits;
 pub use part::Centrifugo;

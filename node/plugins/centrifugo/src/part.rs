@@ -10,34 +10,34 @@ use gateway::Gateway;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
 
-use crate::channels::{Hub, described};
+use crate::channels::{ChannelHub, described};
 use crate::description::describe;
-use crate::knobs::Knobs;
+use crate::knobs::SessionLimits;
 use crate::namespaces::{self, Broker, RealtimeSettings};
-use crate::socket::{self, Watchlist};
+use crate::socket::{self, RevocationWatcher};
 
 /// Centrifugo's client protocol and server API. It serves the [`StatusChannel`] if an earlier part has provided one.
 #[derive(Debug, Default)]
 pub struct Centrifugo {
     settings: RealtimeSettings,
-    knobs: Knobs,
+    knobs: SessionLimits,
 }
 
 /// What all sessions of a node share.
 #[derive(Debug)]
-pub(crate) struct Realtime {
+pub(crate) struct RealtimeState {
     pub(crate) gateway: Arc<Gateway>,
     /// What clients follow.
-    pub(crate) hub: Hub,
+    pub(crate) hub: ChannelHub,
     /// Channels in namespaces.
     pub(crate) broker: Broker,
     /// The tokens of connections.
-    pub(crate) watchlist: Watchlist,
+    pub(crate) watchlist: RevocationWatcher,
 }
 
 impl Centrifugo {
     /// Without namespaces, and with other limits: for simulations.
-    pub fn with_knobs(knobs: Knobs) -> Self {
+    pub fn with_knobs(knobs: SessionLimits) -> Self {
         Self { knobs, ..Self::default() }
     }
 }
@@ -46,7 +46,7 @@ impl Part for Centrifugo {
     const SECTIONS: &[Section] = &RealtimeSettings::SECTIONS;
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        Ok(Self { settings: RealtimeSettings::read(config)?, knobs: Knobs::default() })
+        Ok(Self { settings: RealtimeSettings::read(config)?, knobs: SessionLimits::default() })
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
@@ -59,10 +59,11 @@ impl Part for Centrifugo {
             &[namespaces::LEGACY_API.name, namespaces::SERVER_API.name],
         );
 
-        let hub = Hub::new(gateway.driver.clone(), take(&mut node.channels), self.knobs, status);
+        let hub =
+            ChannelHub::new(gateway.driver.clone(), take(&mut node.channels), self.knobs, status);
         let broker = Broker::new(self.settings, gateway.driver.clone(), hub.clone());
-        let watchlist = Watchlist::new(gateway.authenticator.clone());
-        let state = Arc::new(Realtime { gateway, hub, broker, watchlist });
+        let watchlist = RevocationWatcher::new(gateway.authenticator.clone());
+        let state = Arc::new(RealtimeState { gateway, hub, broker, watchlist });
         node.route(socket::PATH, get(socket::upgrade).with_state(Arc::clone(&state)));
         node.adapter(socket::HTTP_STREAM, &state, socket::http_stream);
         node.adapter(socket::SSE, &state, socket::server_sent_events);

@@ -18,7 +18,7 @@ use drive::drive::api::{
     BlockHash, DriveEntry, DriveError, DrivePath, FileMode, ListDriveEntries, ReadDriveEntry, fold,
 };
 use entity::{Problem, ProblemClass, Refusal, Time};
-use files::media::api::{FileId, LibraryId, ListFiles, Stored};
+use files::media::api::{FileId, FileObject, LibraryId, ListFiles};
 use futures::channel::mpsc::{Sender, channel};
 use futures::future::try_join_all;
 use futures::{SinkExt, StreamExt, TryStreamExt, stream};
@@ -27,13 +27,13 @@ use gateway::problem::{INVALID_INPUT, OVERLOADED};
 use media::uploads::disposition;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::login::Login;
-use crate::parameters::Parameters;
-use crate::part::Stores;
+use crate::login::DriveCredentials;
+use crate::parameters::DriveQuery;
+use crate::part::DriveState;
 use crate::reading::UNSAFE;
-use crate::session::Session;
+use crate::session::DriveSession;
 use crate::uploaded::{member_name, original};
-use crate::zip::{Directory, Member, portable};
+use crate::zip::{CentralDirectory, ZipMember, portable};
 
 pub(crate) const ARCHIVE: Adapter =
     Adapter { name: "DownloadDriveArchive", method: MethodFilter::GET, path: "/v2/drive/archive" };
@@ -78,30 +78,30 @@ const BATCH_FILES: usize = 8;
 const SMALL_BYTES_MAX: u64 = 256 << 10;
 
 /// An archive that is being listed or written.
-struct Archive {
-    session: Arc<Session>,
-    items: Vec<Item>,
+struct ZipDownload {
+    session: Arc<DriveSession>,
+    items: Vec<ArchiveItem>,
     list_bytes: usize,
     budget: Arc<Semaphore>,
     units: Vec<OwnedSemaphorePermit>,
 }
 
-struct Item {
-    member: Member,
-    content: Content,
+struct ArchiveItem {
+    member: ZipMember,
+    content: ArchiveContent,
 }
 
 #[derive(Clone, Copy)]
-enum Content {
+enum ArchiveContent {
     Drive(BlockHash),
     /// An uploaded file. Its size is known once it is opened.
-    Upload(FileId, Stored),
+    Upload(FileId, FileObject),
     /// See [`WITHHELD`].
     Withheld,
 }
 
 pub(crate) async fn serve(
-    stores: Arc<Stores>,
+    stores: Arc<DriveState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -109,45 +109,47 @@ pub(crate) async fn serve(
         if request.head.method == Method::POST { request.read(body).await? } else { Bytes::new() };
     let query = request.head.uri.query().unwrap_or_default();
     let fields = format!("{query}&{}", String::from_utf8_lossy(&form));
-    let given = Parameters::parse(&fields, &["names", "path", "share"])?;
-    let session = Session::enter(&stores, &request, given.get("share")?).await?;
+    let given = DriveQuery::parse(&fields, &["names", "path", "share"])?;
+    let session = DriveSession::enter(&stores, &request, given.get("share")?).await?;
     respond(&stores, session, &given, request).await
 }
 
 pub(crate) async fn export(
-    stores: Arc<Stores>,
+    stores: Arc<DriveState>,
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
     let pass = request.enter_for_export(EXPORT).await?;
-    let given = Parameters::of(&request, &["path"])?;
-    let session = Session::open(&stores, Login::Headers, pass, None).await?;
+    let given = DriveQuery::of(&request, &["path"])?;
+    let session = DriveSession::open(&stores, DriveCredentials::Headers, pass, None).await?;
     respond(&stores, session, &given, request).await
 }
 
 pub(crate) async fn export_files(
-    stores: Arc<Stores>,
+    stores: Arc<DriveState>,
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
     let pass = request.enter_for_export(EXPORT_FILES).await?;
-    Parameters::of(&request, &[])?;
-    let mut archive =
-        Archive::new(&stores, Session::open(&stores, Login::Headers, pass, None).await?);
+    DriveQuery::of(&request, &[])?;
+    let mut archive = ZipDownload::new(
+        &stores,
+        DriveSession::open(&stores, DriveCredentials::Headers, pass, None).await?,
+    );
     archive.add_uploads().await?;
     Ok((headers("Uploads"), archive.into_body(request)).into_response())
 }
 
 async fn respond(
-    stores: &Stores,
-    session: Arc<Session>,
-    given: &Parameters,
+    stores: &DriveState,
+    session: Arc<DriveSession>,
+    given: &DriveQuery,
     request: AdapterRequest,
 ) -> Result<Response, Problem> {
     let (share, path) = (session.share, given.get("path")?.unwrap_or_default());
     let top = session.ask(&ReadDriveEntry { share, path }).await?;
 
-    let mut archive = Archive::new(stores, session);
+    let mut archive = ZipDownload::new(stores, session);
     match given.get::<String>("names")? {
         Some(names) => archive.add_selected(&top.path, &names).await?,
         None => archive.add_tree(&top).await?,
@@ -165,8 +167,8 @@ fn headers(name: &str) -> [(HeaderName, String); 2] {
     ]
 }
 
-impl Archive {
-    fn new(stores: &Stores, session: Arc<Session>) -> Self {
+impl ZipDownload {
+    fn new(stores: &DriveState, session: Arc<DriveSession>) -> Self {
         let budget = Arc::clone(&stores.archive_budget);
         Self { session, items: Vec::new(), list_bytes: 0, budget, units: Vec::new() }
     }
@@ -180,16 +182,17 @@ impl Archive {
             let page = self.session.pass.run_anew(|cx| Ok(cx.ask(&library, &list)??)).await?;
             for file in &page.files {
                 let mut stored = original(file);
-                if stored.is_some_and(|it| it != Stored::Upload) {
-                    let upload = storage.find(library.0, Stored::Upload.key(file.file)).await?;
-                    stored = upload.map(|_| Stored::Upload).or(stored);
+                if stored.is_some_and(|it| it != FileObject::Upload) {
+                    let upload = storage.find(library.0, FileObject::Upload.key(file.file)).await?;
+                    stored = upload.map(|_| FileObject::Upload).or(stored);
                 }
                 let name = member_name(file.file, &file.name, stored);
-                self.reserve(size_of::<Item>() + name.len())?;
+                self.reserve(size_of::<ArchiveItem>() + name.len())?;
                 let member =
-                    Member { name, size: 0, modified_at: file.created_at, mode: 0o644, crc: 0 };
-                let content = stored.map_or(Content::Withheld, |it| Content::Upload(file.file, it));
-                self.items.push(Item { member, content });
+                    ZipMember { name, size: 0, modified_at: file.created_at, mode: 0o644, crc: 0 };
+                let content = stored
+                    .map_or(ArchiveContent::Withheld, |it| ArchiveContent::Upload(file.file, it));
+                self.items.push(ArchiveItem { member, content });
             }
             if page.next.is_none() {
                 return Ok(());
@@ -272,19 +275,23 @@ impl Archive {
         let first = Some(&*top.name).filter(|it| !it.is_empty());
         let names = first.into_iter().chain(entry.path.names().skip(top.path.names().count()));
         let name = names.map(portable).collect::<Vec<_>>().join("/");
-        self.reserve(size_of::<Item>() + name.len())?;
+        self.reserve(size_of::<ArchiveItem>() + name.len())?;
         let (name, content, size, modified_at, mode) = match entry.file {
             Some(it) => (name, it.content, it.size, it.modified_at, 0o644),
             None if name.is_empty() => return Ok(()),
             None => (name + "/", BlockHash::empty(), 0, entry.created_at, 0o755),
         };
-        let (mode, content) = (entry.mode.map_or(mode, FileMode::bits), Content::Drive(content));
-        self.items.push(Item { member: Member { name, size, modified_at, mode, crc: 0 }, content });
+        let (mode, content) =
+            (entry.mode.map_or(mode, FileMode::bits), ArchiveContent::Drive(content));
+        self.items.push(ArchiveItem {
+            member: ZipMember { name, size, modified_at, mode, crc: 0 },
+            content,
+        });
         Ok(())
     }
 
     fn length(&self) -> u64 {
-        let mut directory = Directory::default();
+        let mut directory = CentralDirectory::default();
         for item in &self.items {
             directory.add(&item.member);
         }
@@ -313,7 +320,7 @@ impl Archive {
             session.ask(&root).await.map_err(failed)?;
             let opening: Vec<_> = batch.iter_mut().map(|it| it.open(session)).collect();
             let contents = try_join_all(opening).await?;
-            for (Item { member, .. }, mut content) in batch.iter_mut().zip(contents) {
+            for (ArchiveItem { member, .. }, mut content) in batch.iter_mut().zip(contents) {
                 send(&mut to, member.header()).await?;
                 let mut crc = Digest::new(CrcAlgorithm::Crc32IsoHdlc);
                 while let Some(piece) = content.try_next().await? {
@@ -324,7 +331,7 @@ impl Archive {
                 send(&mut to, member.descriptor()).await?;
             }
         }
-        let mut directory = Directory::default();
+        let mut directory = CentralDirectory::default();
         for item in &self.items {
             send(&mut to, directory.add(&item.member)).await?;
         }
@@ -332,12 +339,12 @@ impl Archive {
     }
 }
 
-impl Item {
+impl ArchiveItem {
     /// Yields its content. A file that is not safe or not served becomes a note that says why.
-    async fn open(&mut self, session: &Arc<Session>) -> io::Result<ByteStream> {
+    async fn open(&mut self, session: &Arc<DriveSession>) -> io::Result<ByteStream> {
         let member = &mut self.member;
         let note = match self.content {
-            Content::Drive(hash) => match session.check_safe(hash).await {
+            ArchiveContent::Drive(hash) => match session.check_safe(hash).await {
                 Ok(()) if member.size > SMALL_BYTES_MAX => {
                     return Ok(session.read(hash, 0..member.size));
                 }
@@ -349,7 +356,7 @@ impl Item {
                 Err(problem) if problem.class == UNSAFE => problem.detail,
                 Err(problem) => return Err(failed(problem)),
             },
-            Content::Upload(file, stored) => {
+            ArchiveContent::Upload(file, stored) => {
                 let storage = FileStorage::new(session.objects.clone());
                 let found = storage.find(session.drive.0, stored.key(file)).await;
                 if let Some(found) = found.map_err(failed)? {
@@ -358,7 +365,7 @@ impl Item {
                 }
                 "This file is no longer stored.".to_owned()
             }
-            Content::Withheld => WITHHELD.to_owned(),
+            ArchiveContent::Withheld => WITHHELD.to_owned(),
         };
         member.name += " (left out).txt";
         member.size = note.len() as u64;

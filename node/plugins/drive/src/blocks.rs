@@ -14,9 +14,9 @@ use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::problem::{INVALID_INPUT, RANGE_NOT_SATISFIABLE};
 use serde::Deserialize;
 
-use crate::parameters::Parameters;
-use crate::part::Stores;
-use crate::session::Session;
+use crate::parameters::DriveQuery;
+use crate::part::DriveState;
+use crate::session::DriveSession;
 use crate::storing::incomplete;
 
 pub(crate) const SEND: Adapter =
@@ -38,12 +38,12 @@ struct Wanted {
 }
 
 pub(crate) async fn receive(
-    stores: Arc<Stores>,
+    stores: Arc<DriveState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let session = Session::enter(&stores, &request, None).await?;
-    Parameters::of(&request, &[])?;
+    let session = DriveSession::enter(&stores, &request, None).await?;
+    DriveQuery::of(&request, &[])?;
     let body = media::uploads::pieces(body, BODY_BYTES_MAX).try_fold(
         BytesMut::new(),
         |mut all, it| async move {
@@ -70,12 +70,12 @@ fn frames(mut body: Bytes) -> Result<Vec<Bytes>, Problem> {
 }
 
 pub(crate) async fn send(
-    stores: Arc<Stores>,
+    stores: Arc<DriveState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let session = Session::enter(&stores, &request, None).await?;
-    Parameters::of(&request, &[])?;
+    let session = DriveSession::enter(&stores, &request, None).await?;
+    DriveQuery::of(&request, &[])?;
     let wrong = |error| INVALID_INPUT.because(format!("The body names no ranges: {error}."));
     let Wanted { ranges } = serde_json::from_slice(&request.read(body).await?).map_err(wrong)?;
     let is_fine = |it: &LocateContent| {

@@ -15,8 +15,8 @@ use gateway::problem::INVALID_INPUT;
 use runtime::follow::Event;
 use tokio::time::{Instant, sleep_until};
 
-use crate::part::Stores;
-use crate::session::{Session, json};
+use crate::part::DriveState;
+use crate::session::{DriveSession, json};
 
 pub(crate) const POLL: Adapter =
     Adapter { name: "ListDriveChanges", method: MethodFilter::GET, path: "/v2/drive/changes" };
@@ -25,12 +25,12 @@ pub(crate) const POLL: Adapter =
 pub(crate) const WAIT_SECONDS_MAX: u64 = 50;
 
 pub(crate) async fn poll(
-    stores: Arc<Stores>,
+    stores: Arc<DriveState>,
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
     let names = ["cursor", "limit", "path", "share", "wait_seconds"];
-    let (session, given) = Session::enter_account(&stores, &request, &names).await?;
+    let (session, given) = DriveSession::enter_account(&stores, &request, &names).await?;
     let (share, path) = (session.share, given.get("path")?.unwrap_or_default());
     let mut list =
         ListDriveChanges { share, path, cursor: given.need("cursor")?, limit: given.get("limit")? };

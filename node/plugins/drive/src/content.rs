@@ -16,9 +16,9 @@ use gateway::problem::INVALID_INPUT;
 use gateway::query::parameters;
 use gateway::replay::Replay;
 
-use crate::parameters::Parameters;
-use crate::part::Stores;
-use crate::session::Session;
+use crate::parameters::DriveQuery;
+use crate::part::DriveState;
+use crate::session::DriveSession;
 
 pub(crate) const UPLOAD: Adapter =
     Adapter { name: "UploadDriveFile", method: MethodFilter::PUT, path: "/v2/drive/content" };
@@ -37,12 +37,12 @@ pub(crate) fn is_upload_to_path(head: &Parts) -> bool {
 }
 
 pub(crate) async fn upload(
-    stores: Arc<Stores>,
+    stores: Arc<DriveState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
     let names = ["base", "folder", "mode", "modified_at", "path", "share"];
-    let (session, given) = Session::enter_account(&stores, &request, &names).await?;
+    let (session, given) = DriveSession::enter_account(&stores, &request, &names).await?;
     let (share, headers) = (session.share, &request.head.headers);
     let path: DrivePath = given.need("path")?;
     let (base, mode, modified_at) =
@@ -70,24 +70,24 @@ pub(crate) async fn upload(
 }
 
 pub(crate) async fn download(
-    stores: Arc<Stores>,
+    stores: Arc<DriveState>,
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
-    let given = Parameters::of(&request, &["path", "revision", "share"])?;
+    let given = DriveQuery::of(&request, &["path", "revision", "share"])?;
     let (session, entry) = find_file(&stores, &request, &given).await?;
     session.download(&entry, &request.head.headers).await
 }
 
 /// Lets a request in, and finds the file that its `share`, `path` and `revision` name.
 pub(crate) async fn find_file(
-    stores: &Stores,
+    stores: &DriveState,
     request: &AdapterRequest,
-    given: &Parameters,
-) -> Result<(Arc<Session>, DriveEntry), Problem> {
+    given: &DriveQuery,
+) -> Result<(Arc<DriveSession>, DriveEntry), Problem> {
     let (share, path, revision) =
         (given.get("share")?, given.get("path")?.unwrap_or_default(), given.get("revision")?);
-    let session = Session::enter(stores, request, share).await?;
+    let session = DriveSession::enter(stores, request, share).await?;
     let entry = session.ask(&FindRevision { share, path, revision }).await?;
     Ok((session, entry))
 }

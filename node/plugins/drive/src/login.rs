@@ -23,61 +23,61 @@ const BUCKET: &str = ".drive";
 const ADVICE: &str = "Log in with the id and the secret of an access key for the bucket `.drive`.";
 
 /// The routes under `/v2/drive/` that an access key opens. A lost device can neither share files nor empty the trash.
-const ROUTES: [(Intent, &str, &str); 5] = [
+const ROUTES: [(DriveAccess, &str, &str); 5] = [
     (
-        Intent::Read,
+        DriveAccess::Read,
         "GET",
         "archive blocks changes content entries entry history revisions shares thumbnail",
     ),
-    (Intent::Read, "POST", "archive blocks/missing ranges"),
-    (Intent::Write, "DELETE", "entry"),
-    (Intent::Write, "POST", "attributes blocks commits folders lists moves pins"),
-    (Intent::Write, "PUT", "content"),
+    (DriveAccess::Read, "POST", "archive blocks/missing ranges"),
+    (DriveAccess::Write, "DELETE", "entry"),
+    (DriveAccess::Write, "POST", "attributes blocks commits folders lists moves pins"),
+    (DriveAccess::Write, "PUT", "content"),
 ];
 
 /// What a request does to the drive.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum Intent {
+pub(crate) enum DriveAccess {
     Read,
     Write,
 }
 
 /// What a request logs in with.
-pub(crate) enum Login {
+pub(crate) enum DriveCredentials {
     /// The usual bearer token or cookie, or neither.
     Headers,
-    Key(Key),
+    Key(PresentedKey),
     Token(String),
 }
 
 /// An access key as a request presents it; without an id, a key of the keyring.
-pub(crate) struct Key {
+pub(crate) struct PresentedKey {
     id: Option<AccessKeyId>,
     secret: String,
-    intent: Intent,
+    intent: DriveAccess,
 }
 
 /// Has the gateway take access keys on those of [`ROUTES`] that it serves itself.
 pub(crate) fn accept_keys(node: &mut Mount<'_>) {
     let verifiers = (node.gateway.keys().clone(), node.need::<ObjectClient>());
     node.account_keys(move |token, target| {
-        let key = Key::of_route(token, target.method, target.path)?;
+        let key = PresentedKey::of_route(token, target.method, target.path)?;
         let (keyring, objects) = verifiers.clone();
         Some(async move { key.verify(&keyring, &objects).await }.boxed())
     });
 }
 
-impl Login {
+impl DriveCredentials {
     /// The login of a request to an adapter under `/v2/drive`.
     pub(crate) fn of_route(head: &Parts) -> Self {
         let method = if head.method == Method::HEAD { "GET" } else { head.method.as_str() };
         authorization(&head.headers, "Bearer")
-            .and_then(|it| Key::of_route(it, method, head.uri.path()))
+            .and_then(|it| PresentedKey::of_route(it, method, head.uri.path()))
             .map_or(Self::Headers, Self::Key)
     }
 
     /// Reads `Basic` with an access key, or with any name and a token or a key of the keyring; or `Bearer`.
-    pub(crate) fn of_webdav(headers: &HeaderMap, intent: Intent) -> Result<Self, Problem> {
+    pub(crate) fn of_webdav(headers: &HeaderMap, intent: DriveAccess) -> Result<Self, Problem> {
         let basic = || {
             let pair = BASE64_STANDARD.decode(authorization(headers, "Basic")?).ok()?;
             String::from_utf8(pair).ok().filter(|it| it.contains(':'))
@@ -87,7 +87,11 @@ impl Login {
         let (name, secret) = text.split_once(':').unwrap_or(("", &text));
         let (id, secret) = (name.parse::<AccessKeyId>().ok(), secret.to_owned());
         let is_key = id.is_some() || key_id(&secret).is_some();
-        Ok(if is_key { Self::Key(Key { id, secret, intent }) } else { Self::Token(secret) })
+        Ok(if is_key {
+            Self::Key(PresentedKey { id, secret, intent })
+        } else {
+            Self::Token(secret)
+        })
     }
 
     /// Enters through the door.
@@ -111,7 +115,7 @@ impl Login {
     }
 }
 
-impl Key {
+impl PresentedKey {
     /// Reads the token `ID:SECRET`, if such keys open the route.
     fn of_route(token: &str, method: &str, path: &str) -> Option<Self> {
         let (route, (id, secret)) = (path.strip_prefix("/v2/drive/")?, token.split_once(':')?);
@@ -136,7 +140,7 @@ impl Key {
         };
         match found {
             Ok(Some((owner, key))) if key.bucket.as_deref() == Some(BUCKET) => {
-                if key.is_read_only && self.intent == Intent::Write {
+                if key.is_read_only && self.intent == DriveAccess::Write {
                     return Err(DriveError::Role
                         .problem()
                         .class

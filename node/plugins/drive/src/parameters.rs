@@ -10,15 +10,15 @@ use gateway::problem::INVALID_INPUT;
 use gateway::query::parameters;
 
 /// The parameters of a request.
-pub(crate) struct Parameters(BTreeMap<String, String>);
+pub(crate) struct DriveQuery(BTreeMap<String, String>);
 
-impl Parameters {
+impl DriveQuery {
     /// Reads them, and refuses any but those with these names.
     pub(crate) fn of(request: &AdapterRequest, names: &[&str]) -> Result<Self, Problem> {
         Self::parse(request.head.uri.query().unwrap_or_default(), names)
     }
 
-    /// As [`Parameters::of`], from the text of a query string or a form.
+    /// As [`DriveQuery::of`], from the text of a query string or a form.
     pub(crate) fn parse(text: &str, names: &[&str]) -> Result<Self, Problem> {
         let all = parameters(text)?;
         match all.keys().find(|it| !names.contains(&it.as_str())) {

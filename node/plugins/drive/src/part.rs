@@ -17,7 +17,7 @@ use crate::{archive, blocks, changes, content, description, login, webdav};
 pub struct Drives;
 
 /// State shared by all drive requests.
-pub(crate) struct Stores {
+pub(crate) struct DriveState {
     pub(crate) archive_budget: Arc<Semaphore>,
     pub(crate) objects: ObjectClient,
     pub(crate) scanner: Option<Clamd>,
@@ -32,7 +32,7 @@ impl Part for Drives {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let archive_budget = Arc::new(Semaphore::new(archive::UNITS_MAX));
         let thumbnails = Thumbnails::new(node);
-        let stores = Arc::new(Stores {
+        let stores = Arc::new(DriveState {
             archive_budget,
             objects: node.need(),
             scanner: node.find(),

@@ -14,11 +14,11 @@ use drive::drive::api::{
 use entity::{Problem, ProblemClass, Time};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use gateway::middleware::SANDBOX;
-use media::clamd::Verdict;
+use media::clamd::ClamdVerdict;
 use media::uploads::access::REVALIDATED;
 use media::uploads::{ObjectBytes, ascii, disposition};
 
-use crate::session::Session;
+use crate::session::DriveSession;
 
 /// The virus scanner has found something, or cannot take a file that a link would hand to anyone.
 pub(crate) const UNSAFE: ProblemClass = ProblemClass { status: 403, code: "drive_file_unsafe" };
@@ -57,7 +57,7 @@ const TYPES: [(&str, &str); 13] = [
     ("webp", "image/webp"),
 ];
 
-impl Session {
+impl DriveSession {
     /// The response with a file, for a request with these headers.
     pub(crate) async fn download(
         self: &Arc<Self>,
@@ -92,7 +92,7 @@ impl Session {
         self.check_scanned(content, found.size, found.verdict).await
     }
 
-    /// As [`Session::check_safe`], for content that is located already.
+    /// As [`DriveSession::check_safe`], for content that is located already.
     pub(crate) async fn check_scanned(
         self: &Arc<Self>,
         content: BlockHash,
@@ -105,9 +105,9 @@ impl Session {
                 SCAN_FAILED.because(format!("The file cannot be scanned now: {error}. Try again."))
             };
             let found = match scanner.scan(self.read(content, 0..size)).await.map_err(failed)? {
-                Verdict::Clean => ScanVerdict::Clean,
-                Verdict::Infected(_) => ScanVerdict::Infected,
-                Verdict::TooLarge => ScanVerdict::TooLarge,
+                ClamdVerdict::Clean => ScanVerdict::Clean,
+                ClamdVerdict::Infected(_) => ScanVerdict::Infected,
+                ClamdVerdict::TooLarge => ScanVerdict::TooLarge,
             };
             self.call(&NoteScanned { content, verdict: found }).await?;
             verdict = Some(found);

@@ -14,13 +14,13 @@ use gateway::admission::Pass;
 use media::clamd::Clamd;
 use serde::Serialize;
 
-use crate::login::Login;
-use crate::parameters::Parameters;
-use crate::part::Stores;
+use crate::login::DriveCredentials;
+use crate::parameters::DriveQuery;
+use crate::part::DriveState;
 
 /// A request that was let in. Each of its steps passes the access rule again, and has a deadline of its own.
-pub(crate) struct Session {
-    login: Login,
+pub(crate) struct DriveSession {
+    login: DriveCredentials,
     pub(crate) pass: Pass,
     pub(crate) share: Option<ShareKey>,
     pub(crate) drive: DriveId,
@@ -28,33 +28,33 @@ pub(crate) struct Session {
     pub(crate) scanner: Option<Clamd>,
 }
 
-impl Session {
+impl DriveSession {
     /// Lets in a request with a token or an access key, or with neither.
     pub(crate) async fn enter(
-        stores: &Stores,
+        stores: &DriveState,
         request: &AdapterRequest,
         share: Option<ShareKey>,
     ) -> Result<Arc<Self>, Problem> {
-        let login = Login::of_route(&request.head);
+        let login = DriveCredentials::of_route(&request.head);
         let pass = login.enter(request, Access::Anyone, &stores.objects).await?;
         Self::open(stores, login, pass, share).await
     }
 
     /// Lets in a request that needs an account, and only then reads its parameters, among them `share`.
     pub(crate) async fn enter_account(
-        stores: &Stores,
+        stores: &DriveState,
         request: &AdapterRequest,
         names: &[&str],
-    ) -> Result<(Arc<Self>, Parameters), Problem> {
-        let login = Login::of_route(&request.head);
+    ) -> Result<(Arc<Self>, DriveQuery), Problem> {
+        let login = DriveCredentials::of_route(&request.head);
         let pass = login.enter(request, Access::Account, &stores.objects).await?;
-        let given = Parameters::of(request, names)?;
+        let given = DriveQuery::of(request, names)?;
         Ok((Self::open(stores, login, pass, given.get("share")?).await?, given))
     }
 
     pub(crate) async fn open(
-        stores: &Stores,
-        login: Login,
+        stores: &DriveState,
+        login: DriveCredentials,
         pass: Pass,
         share: Option<ShareKey>,
     ) -> Result<Arc<Self>, Problem> {
@@ -67,23 +67,27 @@ impl Session {
     pub(crate) async fn verify_login(&self, request: &AdapterRequest) -> Result<(), Problem> {
         let (authenticator, trace) = (&request.gateway.authenticator, request.arrival.trace);
         match &self.login {
-            Login::Headers => self.pass.authenticate_anew(&request.head.headers).await.map(drop),
-            Login::Token(token) => authenticator.identify(token, trace).await.map(drop),
-            Login::Key(key) => {
+            DriveCredentials::Headers => {
+                self.pass.authenticate_anew(&request.head.headers).await.map(drop)
+            }
+            DriveCredentials::Token(token) => authenticator.identify(token, trace).await.map(drop),
+            DriveCredentials::Key(key) => {
                 let caller = key.verify(&authenticator.keys, &self.objects).await?;
                 authenticator.verify_key_owner(&caller, trace).await
             }
         }
     }
 
-    /// As [`Session::verify_login`], but the token of a user may have expired meanwhile.
+    /// As [`DriveSession::verify_login`], but the token of a user may have expired meanwhile.
     pub(crate) async fn verify_after_upload(
         &self,
         request: &AdapterRequest,
     ) -> Result<(), Problem> {
         match &self.login {
-            Login::Headers => self.pass.verify_after_upload(&request.head.headers).await,
-            Login::Token(_) | Login::Key(_) => self.verify_login(request).await,
+            DriveCredentials::Headers => self.pass.verify_after_upload(&request.head.headers).await,
+            DriveCredentials::Token(_) | DriveCredentials::Key(_) => {
+                self.verify_login(request).await
+            }
         }
     }
 

@@ -16,7 +16,7 @@ use files::objects::api::{NewPack, PackedBlock};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
 use crate::checksums::Checksums;
-use crate::session::Session;
+use crate::session::DriveSession;
 
 /// Small blocks of one request share a blob of at most so many bytes, because each blob costs a sync on every disk. Its
 /// quota is free again when all of them are gone.
@@ -31,7 +31,7 @@ const BATCHES_AHEAD: usize = 2;
 /// Blobs of a batch that are written at once.
 const WRITES_AHEAD: usize = 8;
 
-impl Session {
+impl DriveSession {
     /// Stores a body, and yields its content hash and its size. A file has to name it within two days.
     pub(crate) async fn receive(
         &self,

@@ -20,7 +20,9 @@ use gateway::part::Mount;
 use gateway::picture_memory::PictureMemory;
 use gateway::problem::{INTERNAL, INVALID_INPUT, OVERLOADED, respond};
 use images::limits::FILE_BYTES_MAX;
-use images::{Decoded, ImageError, Output, Picture, Shape, decoding_bytes, second_try};
+use images::{
+    DecodedImage, ImageError, Picture, PictureOutputFormat, ResizeSpec, decoding_bytes, second_try,
+};
 use media::image_sizes::PictureDecoder;
 use media::uploads::access::REVALIDATED;
 use media::uploads::{ObjectBytes, ascii};
@@ -29,10 +31,10 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::content::find_file;
-use crate::parameters::Parameters;
-use crate::part::Stores;
+use crate::parameters::DriveQuery;
+use crate::part::DriveState;
 use crate::reading::has_extension;
-use crate::session::Session;
+use crate::session::DriveSession;
 
 pub(crate) const THUMBNAIL: Adapter =
     Adapter { name: "ShowDriveThumbnail", method: MethodFilter::GET, path: "/v2/drive/thumbnail" };
@@ -66,11 +68,11 @@ pub(crate) struct Thumbnails {
 }
 
 pub(crate) async fn serve(
-    stores: Arc<Stores>,
+    stores: Arc<DriveState>,
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
-    let given = Parameters::of(&request, &["path", "revision", "share", "size"])?;
+    let given = DriveQuery::of(&request, &["path", "revision", "share", "size"])?;
     let size = given.get("size")?.unwrap_or(Size::Small);
     if matches!(size, Size::Avatar | Size::Original) {
         return Err(INVALID_INPUT.because("A thumbnail is `small`, `medium` or `large`."));
@@ -115,8 +117,8 @@ impl Thumbnails {
 
     /// The response of the cache. Its body is empty for a file that cannot be decoded, so that this is tried only once.
     async fn cached(
-        stores: &Arc<Stores>,
-        session: Arc<Session>,
+        stores: &Arc<DriveState>,
+        session: Arc<DriveSession>,
         file: Revision,
         size: Size,
     ) -> Result<Response, Problem> {
@@ -140,7 +142,7 @@ impl Thumbnails {
     /// Makes a thumbnail, if the file can be decoded. `media-worker` gets the second try.
     async fn make(
         &self,
-        session: &Arc<Session>,
+        session: &Arc<DriveSession>,
         file: Revision,
         size: Size,
     ) -> Result<Option<Vec<u8>>, Problem> {
@@ -175,13 +177,15 @@ impl Thumbnails {
 }
 
 /// Scales a file, or the pixels that were decoded of it. A decoder that panics has met a file that it does not know.
-fn render(file: &[u8], pixels: Option<Decoded>, size: Size) -> Result<Vec<u8>, ImageError> {
+fn render(file: &[u8], pixels: Option<DecodedImage>, size: Size) -> Result<Vec<u8>, ImageError> {
     let rendered = catch_unwind(move || {
         let picture = match pixels {
             Some(pixels) => Picture::of_decoded(file, pixels)?,
             None => Picture::read(file)?,
         };
-        picture.into_still().render(Shape::Within { width: size.width_max() }, Output::Webp)
+        picture
+            .into_still()
+            .render(ResizeSpec::Within { width: size.width_max() }, PictureOutputFormat::Webp)
     });
     rendered.unwrap_or(Err(ImageError::Format))
 }

@@ -28,7 +28,7 @@ const DOS_SECONDS_MIN: u32 = 315_532_800;
 const FORBIDDEN: [char; 8] = ['\\', ':', '*', '?', '"', '<', '>', '|'];
 
 /// A file or folder in an archive.
-pub(crate) struct Member {
+pub(crate) struct ZipMember {
     /// Its path, made of [`portable`] names. That of a folder ends with a slash.
     pub(crate) name: String,
     pub(crate) size: u64,
@@ -39,7 +39,7 @@ pub(crate) struct Member {
     pub(crate) crc: u32,
 }
 
-impl Member {
+impl ZipMember {
     /// The local header, which precedes its content.
     pub(crate) fn header(&self) -> Vec<u8> {
         let extra = self.extra(0);
@@ -105,15 +105,15 @@ impl Member {
 
 /// The central directory, which follows all members.
 #[derive(Default)]
-pub(crate) struct Directory {
+pub(crate) struct CentralDirectory {
     count: usize,
     members_bytes: u64,
     records_bytes: u64,
 }
 
-impl Directory {
+impl CentralDirectory {
     /// Yields the record of the next member.
-    pub(crate) fn add(&mut self, member: &Member) -> Vec<u8> {
+    pub(crate) fn add(&mut self, member: &ZipMember) -> Vec<u8> {
         let record = member.record(self.members_bytes);
         self.count += 1;
         self.members_bytes +=

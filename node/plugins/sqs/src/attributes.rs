@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::errors::{ATTRIBUTE_NAME, ATTRIBUTE_VALUE};
 use crate::message::MESSAGE_BYTES_MAX;
-use crate::names::{Site, find, is_fifo, of_arn};
+use crate::names::{SqsEndpoint, find, is_fifo, of_arn};
 
 /// Default retention of messages, in seconds: four days. Source: the defaults of SQS.
 const RETENTION_SECONDS: u32 = 345_600;
@@ -45,13 +45,13 @@ pub(crate) const OPTIONAL: [&str; 10] = [
 
 /// Settings and labels of a queue.
 #[derive(Clone, Debug)]
-pub(crate) struct Attributes {
+pub(crate) struct QueueAttributes {
     pub(crate) settings: QueueSettings,
     /// Attributes that only SQS knows, by their names there.
     pub(crate) labels: BTreeMap<String, String>,
 }
 
-impl Attributes {
+impl QueueAttributes {
     /// Those of a new queue.
     pub(crate) fn new(queue: &QueueId) -> Self {
         let settings = QueueSettings {
@@ -183,9 +183,9 @@ impl Attributes {
 pub(crate) fn show(
     view: &QueueView,
     counts: Counts,
-    site: &Site,
+    site: &SqsEndpoint,
 ) -> BTreeMap<&'static str, String> {
-    let (attributes, settings) = (Attributes::of(view), &view.settings);
+    let (attributes, settings) = (QueueAttributes::of(view), &view.settings);
     let mut shown = BTreeMap::from([
         ("ApproximateNumberOfMessages", (counts.ready + counts.blocked).to_string()),
         ("ApproximateNumberOfMessagesDelayed", counts.delayed.to_string()),

@@ -14,12 +14,12 @@ const ID_BYTES_MAX: usize = 80;
 
 /// Results of the entries of a batch.
 #[derive(Debug, Default)]
-pub(crate) struct Results {
+pub(crate) struct BatchResults {
     successful: Vec<Value>,
     failed: Vec<Value>,
 }
 
-impl Results {
+impl BatchResults {
     /// The entry has succeeded. `result` has its id.
     pub(crate) fn succeed(&mut self, result: Value) {
         self.successful.push(compact(result));

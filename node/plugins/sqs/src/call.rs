@@ -12,7 +12,7 @@ use crate::errors::{PARAMETER, UNSUPPORTED};
 use crate::lease::{
     ChangeMessageVisibility, ChangeMessageVisibilityBatch, DeleteMessage, DeleteMessageBatch,
 };
-use crate::names::Site;
+use crate::names::SqsEndpoint;
 use crate::queues::{
     CreateQueue, DeleteQueue, GetQueueAttributes, GetQueueUrl, ListQueues, PurgeQueue,
     SetQueueAttributes,
@@ -22,34 +22,34 @@ use crate::send::{SendMessage, SendMessageBatch};
 use crate::tags::{ListQueueTags, TagQueue, UntagQueue};
 
 /// A request of a client, which runs as an operation does: again and again until everything is known.
-pub(crate) trait Call: Send + Sync {
+pub(crate) trait SqsCall: Send + Sync {
     /// Runs from the start.
     ///
     /// # Errors
     ///
     /// [`Stop`]
-    fn run(&self, site: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop>;
+    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop>;
 }
 
 /// What a call replies.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Reply {
+pub(crate) struct SqsReply {
     /// The body.
     pub(crate) body: Value,
     /// What the client wants to wait for before it gets this answer.
-    pub(crate) wait: Option<Wait>,
+    pub(crate) wait: Option<ReceiveWait>,
 }
 
 /// A wait for messages. When some may have come, the call runs again.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Wait {
+pub(crate) struct ReceiveWait {
     /// Where they come.
     pub(crate) partition: PartitionId,
     /// For how long at most, from the arrival of the request on.
     pub(crate) seconds: u32,
 }
 
-impl From<Value> for Reply {
+impl From<Value> for SqsReply {
     fn from(body: Value) -> Self {
         Self { body: compact(body), wait: None }
     }
@@ -63,7 +63,7 @@ pub(crate) fn compact(mut object: Value) -> Value {
     object
 }
 
-impl Reply {
+impl SqsReply {
     /// That of calls that reply nothing.
     pub(crate) fn empty() -> Self {
         json!({}).into()
@@ -75,7 +75,7 @@ impl Reply {
 /// # Errors
 ///
 /// There is no such call, or the body does not fit it.
-pub(crate) fn read(target: &str, body: &[u8]) -> Result<Box<dyn Call>, Problem> {
+pub(crate) fn read(target: &str, body: &[u8]) -> Result<Box<dyn SqsCall>, Problem> {
     let name = target.strip_prefix("AmazonSQS.").unwrap_or(target);
     let read = match name {
         "ChangeMessageVisibility" => parse::<ChangeMessageVisibility>,
@@ -103,9 +103,9 @@ pub(crate) fn read(target: &str, body: &[u8]) -> Result<Box<dyn Call>, Problem> 
     read(body).map_err(|error| PARAMETER.because(format!("The request is no {name}: {error}.")))
 }
 
-fn parse<C: Call + DeserializeOwned + 'static>(
+fn parse<C: SqsCall + DeserializeOwned + 'static>(
     body: &[u8],
-) -> Result<Box<dyn Call>, serde_json::Error> {
+) -> Result<Box<dyn SqsCall>, serde_json::Error> {
     Ok(Box::new(serde_json::from_slice::<C>(body)?))
 }
 
@@ -143,7 +143,7 @@ mod tests {
     #[test]
     fn arbitrary_calls_run_or_are_refused() {
         let caller = Caller::Account(Id(1));
-        let site = Site { origin: "http://a".to_owned(), region: "b".to_owned() };
+        let site = SqsEndpoint { origin: "http://a".to_owned(), region: "b".to_owned() };
         let url = format!("http://a/{}/q", Id(1));
         let seeds = [
             r#"CreateQueue {"QueueName":"a.fifo","Attributes":{"FifoQueue":"true"}}"#.to_owned(),

@@ -8,9 +8,9 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use crate::call::{Call, Reply, compact};
+use crate::call::{SqsCall, SqsReply, compact};
 use crate::errors::{NO_RESOURCE, UNSUPPORTED};
-use crate::names::{Site, at, find, of_arn, unknown};
+use crate::names::{SqsEndpoint, at, find, of_arn, unknown};
 use crate::queues::{Page, own};
 
 /// Asks which queues use one for their dead letters.
@@ -22,8 +22,8 @@ pub(crate) struct ListDeadLetterSourceQueues {
     page: Page,
 }
 
-impl Call for ListDeadLetterSourceQueues {
-    fn run(&self, site: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for ListDeadLetterSourceQueues {
+    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let queue = at(&self.queue_url, cx)?;
         find(&queue, cx)?.ok_or_else(|| unknown(&queue))?;
         let (owner, all) = (QueueOwnerId(cx.account()?), own("", cx)?);
@@ -48,8 +48,8 @@ pub(crate) struct StartMessageMoveTask {
     max_number_of_messages_per_second: Option<u32>,
 }
 
-impl Call for StartMessageMoveTask {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for StartMessageMoveTask {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         if self.max_number_of_messages_per_second.is_some() {
             let detail = "Messages are moved as fast as possible; leave out the rate.";
             return Err(Stop::Refused(UNSUPPORTED.because(detail)));
@@ -77,8 +77,8 @@ pub(crate) struct ListMessageMoveTasks {
     _max_results: IgnoredAny,
 }
 
-impl Call for ListMessageMoveTasks {
-    fn run(&self, site: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for ListMessageMoveTasks {
+    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let source = existing(&self.source_arn, cx)?;
         let mut tasks = Vec::new();
         for partition in cx.ask_many(source.partitions().map(|it| (it, ReadPartition {})))? {
@@ -89,7 +89,7 @@ impl Call for ListMessageMoveTasks {
 }
 
 impl ListMessageMoveTasks {
-    fn task(&self, source: &QueueId, view: SweepView, site: &Site) -> Option<Value> {
+    fn task(&self, source: &QueueId, view: SweepView, site: &SqsEndpoint) -> Option<Value> {
         let Sweep::Move(target) = view.sweep else { return None };
         Some(compact(json!({
             "TaskHandle": source.name(),

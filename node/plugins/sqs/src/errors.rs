@@ -94,7 +94,7 @@ const PREFIX: &str = "AWS.SimpleQueueService.";
 
 /// An error as it is sent.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Failure {
+pub(crate) struct SqsFailure {
     /// HTTP status.
     pub(crate) status: u16,
     /// Value of the header `x-amzn-query-error`: older programs compare this code.
@@ -103,7 +103,7 @@ pub(crate) struct Failure {
     pub(crate) body: String,
 }
 
-impl Failure {
+impl SqsFailure {
     /// The SQS error for a problem with the call that `target` names.
     pub(crate) fn of(problem: &Problem, target: &str) -> Self {
         let is_long = problem.class.code == "body_too_large" && target.ends_with("Batch");
@@ -158,15 +158,18 @@ mod tests {
             (class(500, "internal"), 500, "InternalFailure;Receiver"),
         ];
         for (class, status, expected) in cases {
-            let failure = Failure::of(&class.because("Because."), "");
+            let failure = SqsFailure::of(&class.because("Because."), "");
             assert_eq!((failure.status, &*failure.query_error), (status, expected));
         }
         let long = class(413, "body_too_large").because("Because.");
-        assert_eq!(Failure::of(&long, "SendMessage").query_error, "InvalidParameterValue;Sender");
-        let failure = Failure::of(&long, "SendMessageBatch");
+        assert_eq!(
+            SqsFailure::of(&long, "SendMessage").query_error,
+            "InvalidParameterValue;Sender"
+        );
+        let failure = SqsFailure::of(&long, "SendMessageBatch");
         assert_eq!(failure.query_error, "AWS.SimpleQueueService.BatchRequestTooLong;Sender");
 
         let body = r#"{"__type":"com.amazonaws.sqs#QueueDoesNotExist","message":"Because."}"#;
-        assert_eq!(Failure::of(&NO_QUEUE.because("Because."), "").body, body);
+        assert_eq!(SqsFailure::of(&NO_QUEUE.because("Because."), "").body, body);
     }
 }

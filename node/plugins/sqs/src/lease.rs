@@ -7,10 +7,10 @@ use entity::{Operating, Problem, Stop};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::batch::{Results, check};
-use crate::call::{Call, Reply};
+use crate::batch::{BatchResults, check};
+use crate::call::{SqsCall, SqsReply};
 use crate::errors::{NOT_IN_FLIGHT, PARAMETER};
-use crate::names::{Site, at, is_fifo, lease, recent};
+use crate::names::{SqsEndpoint, at, is_fifo, lease, recent};
 use crate::receive::HIDDEN_SECONDS_MAX;
 
 /// Deletes a message that was received, unless it was received again since.
@@ -21,12 +21,12 @@ pub(crate) struct DeleteMessage {
     receipt_handle: String,
 }
 
-impl Call for DeleteMessage {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for DeleteMessage {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let queue = existing(&self.queue_url, cx)?;
         let lease = lease(&queue, &self.receipt_handle).map_err(Stop::Refused)?;
         delete(&queue, vec![lease], cx)?;
-        Ok(Reply::empty())
+        Ok(SqsReply::empty())
     }
 }
 
@@ -48,11 +48,11 @@ struct Received {
     visibility_timeout: u32,
 }
 
-impl Call for DeleteMessageBatch {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for DeleteMessageBatch {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         check(self.entries.iter().map(|it| &it.id))?;
         let queue = existing(&self.queue_url, cx)?;
-        let (mut results, mut leases) = (Results::default(), Vec::new());
+        let (mut results, mut leases) = (BatchResults::default(), Vec::new());
         for Received { id, receipt_handle, .. } in &self.entries {
             match lease(&queue, receipt_handle) {
                 Ok(lease) => {
@@ -76,15 +76,15 @@ pub(crate) struct ChangeMessageVisibility {
     visibility_timeout: u32,
 }
 
-impl Call for ChangeMessageVisibility {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for ChangeMessageVisibility {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let Self { queue_url, receipt_handle, visibility_timeout } = self;
         let queue = existing(queue_url, cx)?;
         let extension =
             extension(&queue, receipt_handle, *visibility_timeout).map_err(Stop::Refused)?;
         let states = extend(&queue, vec![extension], cx)?;
         is_hidden(states[0]).map_err(Stop::Refused)?;
-        Ok(Reply::empty())
+        Ok(SqsReply::empty())
     }
 }
 
@@ -96,11 +96,11 @@ pub(crate) struct ChangeMessageVisibilityBatch {
     entries: Vec<Received>,
 }
 
-impl Call for ChangeMessageVisibilityBatch {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for ChangeMessageVisibilityBatch {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         check(self.entries.iter().map(|it| &it.id))?;
         let queue = existing(&self.queue_url, cx)?;
-        let (mut results, mut ids, mut leases) = (Results::default(), Vec::new(), Vec::new());
+        let (mut results, mut ids, mut leases) = (BatchResults::default(), Vec::new(), Vec::new());
         for Received { id, receipt_handle, visibility_timeout } in &self.entries {
             match extension(&queue, receipt_handle, *visibility_timeout) {
                 Ok(extension) => {

@@ -19,25 +19,29 @@ type Drained = Mutex<Option<Offset>>;
 
 /// Long polls of a node.
 #[derive(Debug, Default)]
-pub(crate) struct Polls(Shared<BTreeMap<PartitionId, Weak<Drained>>>);
+pub(crate) struct LongPolls(Shared<BTreeMap<PartitionId, Weak<Drained>>>);
 
 /// A client that waits for jobs of a partition.
 #[derive(Debug)]
-pub(crate) struct Poll {
+pub(crate) struct LongPoll {
     events: Receiver<Event>,
     drained: Arc<Drained>,
 }
 
 /// The right to take jobs after an event, before the others that wait.
 #[derive(Debug)]
-pub(crate) struct Turn {
+pub(crate) struct PollTurn {
     event: Offset,
     drained: OwnedMutexGuard<Option<Offset>>,
 }
 
-impl Polls {
+impl LongPolls {
     /// Begins to wait for jobs.
-    pub(crate) fn begin(&self, partition: &PartitionId, client: &Client) -> Result<Poll, Failure> {
+    pub(crate) fn begin(
+        &self,
+        partition: &PartitionId,
+        client: &Client,
+    ) -> Result<LongPoll, Failure> {
         let entity = Address { kind: Partitions::TAG, key: partition.to_bytes() };
         let events = client.follower().read(&StreamId { entity, stream: Events::TAG })?;
         let drained = self.0.with(|polls| {
@@ -49,13 +53,13 @@ impl Polls {
             polls.insert(partition.clone(), Arc::downgrade(&drained));
             drained
         });
-        Ok(Poll { events, drained })
+        Ok(LongPoll { events, drained })
     }
 }
 
-impl Poll {
+impl LongPoll {
     /// Waits until there may be jobs. None when that cannot be known any more.
-    pub(crate) async fn turn(&mut self) -> Option<Turn> {
+    pub(crate) async fn turn(&mut self) -> Option<PollTurn> {
         loop {
             let event = match self.events.recv().await? {
                 Event::Begin(event) | Event::Item(event, _) | Event::Gap(event) => event,
@@ -63,13 +67,13 @@ impl Poll {
             };
             let drained = Arc::clone(&self.drained).lock_owned().await;
             if drained.is_none_or(|it| it < event) {
-                return Some(Turn { event, drained });
+                return Some(PollTurn { event, drained });
             }
         }
     }
 }
 
-impl Turn {
+impl PollTurn {
     /// There was nothing to take: the others need not try before the next event.
     pub(crate) fn end_empty(mut self) {
         *self.drained = Some(self.event);
@@ -90,7 +94,7 @@ mod tests {
         let begin = || {
             let (sender, events) = channel(4);
             sender.try_send(Event::Begin(Offset(3))).unwrap();
-            (sender, Poll { events, drained: Arc::clone(&drained) })
+            (sender, LongPoll { events, drained: Arc::clone(&drained) })
         };
         let ((sender, mut first), (other_sender, mut second)) = (begin(), begin());
         let turn = first.turn().now_or_never().flatten().expect("nothing is known yet");

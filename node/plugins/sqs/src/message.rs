@@ -95,7 +95,7 @@ impl Attribute {
 
 /// What a message says.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Content<'a> {
+pub(crate) struct SqsMessageContent<'a> {
     pub(crate) heading: Heading,
     pub(crate) body: &'a str,
 }
@@ -115,7 +115,7 @@ pub(crate) struct Heading {
     pub(crate) system: Attributes,
 }
 
-impl<'a> Content<'a> {
+impl<'a> SqsMessageContent<'a> {
     /// Reads the payload of a job. One that no client of SQS has sent is a body.
     pub(crate) fn read(payload: &'a str) -> Self {
         let parts = payload.strip_prefix(HEADING).and_then(|it| it.split_once(TEXT));
@@ -247,15 +247,15 @@ mod tests {
     fn payloads_hold_all_of_a_message() {
         let given = attributes(r#"{"b": {"DataType": "Binary.a", "BinaryValue": "AQI="}}"#);
         let heading = Heading { attributes: given, system: Attributes::new() };
-        let content = Content { heading, body: "a\nb" };
+        let content = SqsMessageContent { heading, body: "a\nb" };
         assert_eq!(content.check(), Ok(()));
-        assert_eq!(Content::read(&content.payload()), content);
+        assert_eq!(SqsMessageContent::read(&content.payload()), content);
 
         for payload in ["plain", "", "\u{1}{\u{2}a", "\u{1}a"] {
-            let read = Content::read(payload);
+            let read = SqsMessageContent::read(payload);
             assert_eq!((&read.heading, read.body), (&Heading::default(), payload));
         }
-        assert_eq!(Content::read("plain").payload(), "plain");
+        assert_eq!(SqsMessageContent::read("plain").payload(), "plain");
     }
 
     #[test]
@@ -264,7 +264,7 @@ mod tests {
         let seeds = ["a".to_owned(), format!("{HEADING}{heading}{TEXT}a")];
         fuzz::target("sqs-payload").seeds(seeds).run(|bytes| {
             let payload = String::from_utf8_lossy(bytes);
-            let content = Content::read(&payload);
+            let content = SqsMessageContent::read(&payload);
             assert!(payload.ends_with(content.body));
             assert_eq!(
                 digest(&content.heading.attributes).is_none(),
@@ -277,7 +277,7 @@ mod tests {
     fn contents_are_checked() {
         let check = |json: &str, body: &str| {
             let heading = Heading { attributes: attributes(json), system: Attributes::new() };
-            let checked = Content { heading, body }.check();
+            let checked = SqsMessageContent { heading, body }.check();
             checked.err().map(|it| it.class)
         };
         let cases = [

@@ -12,14 +12,14 @@ const ARN: &str = "arn:aws:sqs:";
 
 /// The SQS endpoint as the client addresses it.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Site {
+pub(crate) struct SqsEndpoint {
     /// Scheme, host and port.
     pub(crate) origin: String,
     /// The region that the client is configured with.
     pub(crate) region: String,
 }
 
-impl Site {
+impl SqsEndpoint {
     /// The URL of a queue: it ends in the account and the name.
     pub(crate) fn url(&self, queue: &QueueId) -> String {
         format!("{}/{}", self.origin, queue.to_string().replacen(':', "/", 1))
@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn queues_are_found_by_url_and_arn() {
-        let site = Site { origin: "http://127.0.0.1:1".into(), region: "eu-west-1".into() };
+        let site = SqsEndpoint { origin: "http://127.0.0.1:1".into(), region: "eu-west-1".into() };
         let caller = Caller::Account(ANN.parse().unwrap());
         let cx = Operating::new(&caller, &[]);
         let queue = named("a.fifo", &cx).unwrap();

@@ -18,11 +18,11 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
 use crate::access::{FORM, SigningKeys};
-use crate::call::{Wait, read};
-use crate::errors::Failure;
-use crate::long_poll::{Polls, Turn};
+use crate::call::{ReceiveWait, read};
+use crate::errors::SqsFailure;
+use crate::long_poll::{LongPolls, PollTurn};
 use crate::message::MESSAGE_BYTES_MAX;
-use crate::names::{Site, is_queue_path};
+use crate::names::{SqsEndpoint, is_queue_path};
 use crate::signature::Signature;
 
 /// Names the call. A request without it is none of this protocol.
@@ -43,9 +43,9 @@ const AMAZON_JSON: HeaderValue = HeaderValue::from_static("application/x-amz-jso
 #[derive(Debug)]
 pub struct Sqs;
 
-struct State {
+struct SqsState {
     keys: SigningKeys,
-    polls: Polls,
+    polls: LongPolls,
 }
 
 impl Part for Sqs {
@@ -56,7 +56,7 @@ impl Part for Sqs {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let keys = SigningKeys { gateway: Arc::clone(&node.gateway), objects: node.find() };
         node.scope_form(FORM);
-        node.claim("Sqs", is_sqs, &Arc::new(State { keys, polls: Polls::default() }), serve);
+        node.claim("Sqs", is_sqs, &Arc::new(SqsState { keys, polls: LongPolls::default() }), serve);
         Ok(())
     }
 }
@@ -69,7 +69,7 @@ fn is_sqs(head: &Parts) -> bool {
 }
 
 async fn serve(
-    state: Arc<State>,
+    state: Arc<SqsState>,
     mut request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -83,7 +83,7 @@ async fn serve(
             response
         }
         Err(problem) => {
-            let failure = Failure::of(&problem, &target);
+            let failure = SqsFailure::of(&problem, &target);
             let mut response = Response::new(Body::from(failure.body));
             let status = StatusCode::from_u16(failure.status);
             *response.status_mut() = status.expect("classes have HTTP statuses");
@@ -101,7 +101,7 @@ async fn serve(
 
 /// Yields the body of the reply, and how long its client has waited because it wanted to.
 async fn attempt(
-    State { keys, polls }: &State,
+    SqsState { keys, polls }: &SqsState,
     request: &AdapterRequest,
     path: &str,
     body: Body,
@@ -114,13 +114,15 @@ async fn attempt(
     let (call, site) = (read(target, &body)?, site(request, signature.region));
 
     let mut waited = Duration::ZERO;
-    let (mut poll, mut turn) = (None, None::<Turn>);
+    let (mut poll, mut turn) = (None, None::<PollTurn>);
     loop {
         if target.ends_with("ReceiveMessage") {
             gateway.client.router().roster().check_not_paused()?;
         }
         let reply = pass.run_anew(|cx| call.run(&site, cx)).await?;
-        let Some(Wait { partition, seconds }) = reply.wait else { return Ok((reply.body, waited)) };
+        let Some(ReceiveWait { partition, seconds }) = reply.wait else {
+            return Ok((reply.body, waited));
+        };
 
         if let Some(turn) = turn.take() {
             turn.end_empty();
@@ -184,14 +186,14 @@ async fn read_signed(
     Ok(body)
 }
 
-fn site(request: &AdapterRequest, region: String) -> Site {
+fn site(request: &AdapterRequest, region: String) -> SqsEndpoint {
     let AdapterRequest { peer, head, .. } = request;
     let headers = |name: &str| value(&head.headers, name);
     // Clients use the URLs of queues as addresses, also where TLS ends in front of this node.
     let is_secure = peer.is_secure || headers("x-forwarded-proto").is_some_and(|it| it == "https");
     let scheme = if is_secure { "https" } else { "http" };
     let origin = format!("{scheme}://{}", headers("host").unwrap_or_default());
-    Site { origin, region }
+    SqsEndpoint { origin, region }
 }
 
 /// The value of a header; several are one with commas.

@@ -9,10 +9,10 @@ use entity::{Operating, Operation, Stop};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::attributes::{Attributes, OPTIONAL, show};
-use crate::call::{Call, Reply};
+use crate::attributes::{OPTIONAL, QueueAttributes, show};
+use crate::call::{SqsCall, SqsReply};
 use crate::errors::{ATTRIBUTE_NAME, NO_QUEUE, PARAMETER, QUEUE_EXISTS};
-use crate::names::{Site, at, find, is_fifo, named, unknown};
+use crate::names::{SqsEndpoint, at, find, is_fifo, named, unknown};
 
 /// Most queues in one reply, and as many as there are. Source: the model of SQS.
 const LISTED_MAX: usize = 1_000;
@@ -28,11 +28,11 @@ pub(crate) struct CreateQueue {
     tags: BTreeMap<String, String>,
 }
 
-impl Call for CreateQueue {
-    fn run(&self, site: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for CreateQueue {
+    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let queue = named(&self.queue_name, cx)?;
-        let found = find(&queue, cx)?.map(|it| Attributes::of(&it));
-        let mut wanted = found.clone().unwrap_or_else(|| Attributes::new(&queue));
+        let found = find(&queue, cx)?.map(|it| QueueAttributes::of(&it));
+        let mut wanted = found.clone().unwrap_or_else(|| QueueAttributes::new(&queue));
         for (name, value) in &self.attributes {
             wanted.set(&queue, name, value, cx)?;
         }
@@ -49,7 +49,7 @@ impl Call for CreateQueue {
             let detail = "A queue whose name ends in .fifo needs the attribute FifoQueue=true.";
             return Err(Stop::Refused(PARAMETER.because(detail)));
         }
-        let Attributes { settings, labels } = wanted;
+        let QueueAttributes { settings, labels } = wanted;
         let (name, labels) = (self.queue_name.clone(), labels.into_iter().collect());
         own_queues::CreateQueue { name, settings, labels }.run(cx)?;
         Ok(reply)
@@ -64,8 +64,8 @@ pub(crate) struct SetQueueAttributes {
     attributes: BTreeMap<String, String>,
 }
 
-impl Call for SetQueueAttributes {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for SetQueueAttributes {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         change(&self.queue_url, cx, |queue, wanted, cx| {
             self.attributes.iter().try_for_each(|(name, value)| wanted.set(queue, name, value, cx))
         })
@@ -76,15 +76,15 @@ impl Call for SetQueueAttributes {
 pub(crate) fn change(
     url: &str,
     cx: &mut Operating<'_>,
-    edit: impl FnOnce(&QueueId, &mut Attributes, &mut Operating<'_>) -> Result<(), Stop>,
-) -> Result<Reply, Stop> {
+    edit: impl FnOnce(&QueueId, &mut QueueAttributes, &mut Operating<'_>) -> Result<(), Stop>,
+) -> Result<SqsReply, Stop> {
     let queue = at(url, cx)?;
-    let mut wanted = Attributes::of(&find(&queue, cx)?.ok_or_else(|| unknown(&queue))?);
+    let mut wanted = QueueAttributes::of(&find(&queue, cx)?.ok_or_else(|| unknown(&queue))?);
     edit(&queue, &mut wanted, cx)?;
-    let Attributes { settings, labels } = wanted;
+    let QueueAttributes { settings, labels } = wanted;
     let (name, labels) = (queue.name().to_owned(), labels.into_iter().collect());
     ReplaceQueue { name, settings, labels }.run(cx)?;
-    Ok(Reply::empty())
+    Ok(SqsReply::empty())
 }
 
 /// Asks for attributes of a queue.
@@ -96,8 +96,8 @@ pub(crate) struct GetQueueAttributes {
     attribute_names: Vec<String>,
 }
 
-impl Call for GetQueueAttributes {
-    fn run(&self, site: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for GetQueueAttributes {
+    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let queue = at(&self.queue_url, cx)?;
         let view = find(&queue, cx)?.ok_or_else(|| unknown(&queue))?;
         let mut counts = api::Counts::default();
@@ -127,8 +127,8 @@ pub(crate) struct GetQueueUrl {
     owner: Option<String>,
 }
 
-impl Call for GetQueueUrl {
-    fn run(&self, site: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for GetQueueUrl {
+    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let account = cx.account()?.to_string();
         if let Some(other) = self.owner.as_ref().filter(|it| **it != account) {
             let detail = format!("You have no queues of the account {other}.");
@@ -161,8 +161,8 @@ pub(crate) struct Page {
     max_results: Option<usize>,
 }
 
-impl Call for ListQueues {
-    fn run(&self, site: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for ListQueues {
+    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let prefix = self.queue_name_prefix.as_deref().unwrap_or_default();
         let queues = own(prefix, cx)?;
         let (queues, next) = self.page.of(queues)?;
@@ -214,11 +214,11 @@ pub(crate) struct DeleteQueue {
     queue_url: String,
 }
 
-impl Call for DeleteQueue {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for DeleteQueue {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let name = at(&self.queue_url, cx)?.name().to_owned();
         own_queues::DeleteQueue { name }.run(cx)?;
-        Ok(Reply::empty())
+        Ok(SqsReply::empty())
     }
 }
 
@@ -229,13 +229,13 @@ pub(crate) struct PurgeQueue {
     queue_url: String,
 }
 
-impl Call for PurgeQueue {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for PurgeQueue {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let queue = at(&self.queue_url, cx)?;
         find(&queue, cx)?.ok_or_else(|| unknown(&queue))?;
         for partition in queue.partitions() {
             cx.call(&partition, &StartSweep { sweep: Sweep::Purge })??;
         }
-        Ok(Reply::empty())
+        Ok(SqsReply::empty())
     }
 }

@@ -9,11 +9,11 @@ use entity::{Operating, Stop};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::attributes::Attributes;
-use crate::call::{Call, Reply, Wait, compact};
+use crate::attributes::QueueAttributes;
+use crate::call::{ReceiveWait, SqsCall, SqsReply, compact};
 use crate::errors::PARAMETER;
-use crate::message::{self, Content, TRACE_HEADER, body_digest, digest};
-use crate::names::{Site, at, is_fifo, message_id, receipt, recent};
+use crate::message::{self, SqsMessageContent, TRACE_HEADER, body_digest, digest};
+use crate::names::{SqsEndpoint, at, is_fifo, message_id, receipt, recent};
 use crate::send::sequence_number;
 
 /// Most messages of one call. Source: the model of SQS.
@@ -50,11 +50,11 @@ pub(crate) struct ReceiveMessage {
     receive_request_attempt_id: Option<String>,
 }
 
-impl Call for ReceiveMessage {
-    fn run(&self, site: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for ReceiveMessage {
+    fn run(&self, site: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         self.check()?;
         let queue = at(&self.queue_url, cx)?;
-        let attributes = Attributes::of(&recent(&queue, cx)?);
+        let attributes = QueueAttributes::of(&recent(&queue, cx)?);
         let take = Take {
             limit: self.max_number_of_messages.unwrap_or(1),
             lease_seconds: self.visibility_timeout,
@@ -77,8 +77,8 @@ impl Call for ReceiveMessage {
         }
         if jobs.is_empty() {
             let seconds = self.wait_time_seconds.unwrap_or(attributes.wait_seconds());
-            let wait = (seconds > 0).then_some(Wait { partition, seconds });
-            return Ok(Reply { wait, ..Reply::empty() });
+            let wait = (seconds > 0).then_some(ReceiveWait { partition, seconds });
+            return Ok(SqsReply { wait, ..SqsReply::empty() });
         }
         let messages: Vec<Value> = jobs.iter().map(|it| self.show(&queue, it, site)).collect();
         Ok(json!({ "Messages": messages }).into())
@@ -102,8 +102,8 @@ impl ReceiveMessage {
         Ok(())
     }
 
-    fn show(&self, queue: &QueueId, job: &TakenJob, site: &Site) -> Value {
-        let content = Content::read(&job.payload);
+    fn show(&self, queue: &QueueId, job: &TakenJob, site: &SqsEndpoint) -> Value {
+        let content = SqsMessageContent::read(&job.payload);
         let mut known = system_attributes(queue, job, &content, site);
         let wanted = [&self.attribute_names[..], &self.message_system_attribute_names].concat();
         if !wanted.iter().any(|it| it == "All") {
@@ -156,8 +156,8 @@ fn fits(name: &str, wanted: &str) -> bool {
 fn system_attributes(
     queue: &QueueId,
     job: &TakenJob,
-    content: &Content<'_>,
-    site: &Site,
+    content: &SqsMessageContent<'_>,
+    site: &SqsEndpoint,
 ) -> BTreeMap<&'static str, String> {
     let millis = |it: entity::Time| (it.micros() / 1_000).to_string();
     let mut known = BTreeMap::from([

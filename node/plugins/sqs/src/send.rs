@@ -9,12 +9,12 @@ use entity::{Id, Operating, Problem, Refusal, Stop};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::attributes::Attributes;
-use crate::batch::{Results, check};
-use crate::call::{Call, Reply};
+use crate::attributes::QueueAttributes;
+use crate::batch::{BatchResults, check};
+use crate::call::{SqsCall, SqsReply};
 use crate::errors::{BATCH_LENGTH, MISSING_PARAMETER, PARAMETER};
-use crate::message::{self, Content, Heading, MESSAGE_BYTES_MAX, body_digest, digest};
-use crate::names::{Site, at, is_fifo, message_id, recent};
+use crate::message::{self, Heading, MESSAGE_BYTES_MAX, SqsMessageContent, body_digest, digest};
+use crate::names::{SqsEndpoint, at, is_fifo, message_id, recent};
 
 /// For how long a deduplication id counts, in seconds. Source: the guide of SQS.
 const DEDUPLICATED_SECONDS: u32 = 5 * 60;
@@ -92,7 +92,7 @@ struct Written {
 }
 
 /// The job of a message, and the pieces of its payload if that is too long for a job.
-struct Sending<'a> {
+struct MessageJob<'a> {
     job: NewJob,
     pieces: Vec<&'a str>,
 }
@@ -106,17 +106,17 @@ impl From<Written> for Message {
             "MD5OfMessageAttributes": digest(&attributes),
             "MD5OfMessageSystemAttributes": digest(&system),
         });
-        let content = Content { heading: Heading { attributes, system }, body: &body };
+        let content = SqsMessageContent { heading: Heading { attributes, system }, body: &body };
         let (payload, bytes) = (content.check().map(|()| content.payload()), content.bytes());
         let content_id = hex(&sha256(body.as_bytes()));
         Self { payload, bytes, content_id, digests, delay_seconds, deduplication_id, group_id }
     }
 }
 
-impl Call for SendMessage {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for SendMessage {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let queue = at(&self.queue_url, cx)?;
-        let attributes = Attributes::of(&recent(&queue, cx)?);
+        let attributes = QueueAttributes::of(&recent(&queue, cx)?);
         let id = JobId(cx.request()?);
         let job = self.message.job(id, &queue, &attributes).map_err(Stop::Refused)?;
         let jobs = enqueue(&queue, vec![job], cx)?;
@@ -124,14 +124,15 @@ impl Call for SendMessage {
     }
 }
 
-impl Call for SendMessageBatch {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for SendMessageBatch {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         check(self.entries.iter().map(|it| &it.id))?;
         let queue = at(&self.queue_url, cx)?;
-        let attributes = Attributes::of(&recent(&queue, cx)?);
+        let attributes = QueueAttributes::of(&recent(&queue, cx)?);
         self.check(&queue, &attributes).map_err(Stop::Refused)?;
         let first = cx.request()?;
-        let (mut results, mut entries, mut jobs) = (Results::default(), Vec::new(), Vec::new());
+        let (mut results, mut entries, mut jobs) =
+            (BatchResults::default(), Vec::new(), Vec::new());
         for (entry, number) in self.entries.iter().zip(0..) {
             // Ids end in random bits: the next ones are as unique.
             let id = JobId(Id(first.0.wrapping_add(number)));
@@ -154,7 +155,7 @@ impl Call for SendMessageBatch {
 
 impl SendMessageBatch {
     /// Checks what refuses the whole batch.
-    fn check(&self, queue: &QueueId, attributes: &Attributes) -> Result<(), Problem> {
+    fn check(&self, queue: &QueueId, attributes: &QueueAttributes) -> Result<(), Problem> {
         let messages = || self.entries.iter().map(|it| &it.message);
         let payloads: usize = messages().flat_map(|it| &it.payload).map(String::len).sum();
         let bytes: usize = messages().map(|it| it.bytes).sum();
@@ -180,8 +181,8 @@ impl Message {
         &self,
         id: JobId,
         queue: &QueueId,
-        attributes: &Attributes,
-    ) -> Result<Sending<'_>, Problem> {
+        attributes: &QueueAttributes,
+    ) -> Result<MessageJob<'_>, Problem> {
         let payload = self.payload.as_ref().map_err(Problem::clone)?;
         let bytes_max = attributes.message_bytes_max();
         if self.bytes > bytes_max || payload.len() > PAYLOADS_BYTES_MAX {
@@ -212,15 +213,19 @@ impl Message {
         job.check().map_err(|it| it.problem())?;
         if payload.len() <= PAYLOAD_BYTES_MAX {
             job.payload.clone_from(payload);
-            return Ok(Sending { job, pieces: Vec::new() });
+            return Ok(MessageJob { job, pieces: Vec::new() });
         }
         let pieces = pieces(payload);
         let count = u32::try_from(pieces.len()).expect("it was in a request");
         job.payload = LongPayload { partition: job.partition(queue), count }.reference(id);
-        Ok(Sending { job, pieces })
+        Ok(MessageJob { job, pieces })
     }
 
-    fn unique(&self, queue: &QueueId, attributes: &Attributes) -> Result<Option<Unique>, Problem> {
+    fn unique(
+        &self,
+        queue: &QueueId,
+        attributes: &QueueAttributes,
+    ) -> Result<Option<Unique>, Problem> {
         let key = match &self.deduplication_id {
             Some(_) if !is_fifo(queue) => {
                 let detail = "MessageDeduplicationId is for FIFO queues only.";
@@ -265,11 +270,11 @@ fn pieces(mut rest: &str) -> Vec<&str> {
 /// Stores the pieces of jobs, and then enqueues the jobs in as few commands as they fit into.
 fn enqueue(
     queue: &QueueId,
-    jobs: Vec<Sending<'_>>,
+    jobs: Vec<MessageJob<'_>>,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<EnqueuedJob>, Stop> {
     let mut commands: Vec<(usize, Vec<NewJob>)> = Vec::new();
-    for Sending { job, pieces } in jobs {
+    for MessageJob { job, pieces } in jobs {
         for (text, number) in pieces.into_iter().zip(0..) {
             let piece = StorePiece { job: job.id, number, text: text.to_owned() };
             cx.call(&job.partition(queue), &piece)??;

@@ -6,10 +6,10 @@ use entity::{Operating, Stop};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::attributes::Attributes;
-use crate::call::{Call, Reply};
+use crate::attributes::QueueAttributes;
+use crate::call::{SqsCall, SqsReply};
 use crate::errors::PARAMETER;
-use crate::names::{Site, at, find, unknown};
+use crate::names::{SqsEndpoint, at, find, unknown};
 use crate::queues::change;
 
 /// Begins the name of a label that is a tag. No attribute has a colon.
@@ -32,8 +32,8 @@ pub(crate) struct TagQueue {
     tags: BTreeMap<String, String>,
 }
 
-impl Call for TagQueue {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for TagQueue {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         change(&self.queue_url, cx, |_, attributes, _| attributes.tag(&self.tags))
     }
 }
@@ -46,8 +46,8 @@ pub(crate) struct UntagQueue {
     tag_keys: Vec<String>,
 }
 
-impl Call for UntagQueue {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for UntagQueue {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         change(&self.queue_url, cx, |_, attributes, _| {
             for key in &self.tag_keys {
                 attributes.labels.remove(&format!("{LABEL}{key}"));
@@ -64,16 +64,16 @@ pub(crate) struct ListQueueTags {
     queue_url: String,
 }
 
-impl Call for ListQueueTags {
-    fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+impl SqsCall for ListQueueTags {
+    fn run(&self, _: &SqsEndpoint, cx: &mut Operating<'_>) -> Result<SqsReply, Stop> {
         let queue = at(&self.queue_url, cx)?;
-        let attributes = Attributes::of(&find(&queue, cx)?.ok_or_else(|| unknown(&queue))?);
+        let attributes = QueueAttributes::of(&find(&queue, cx)?.ok_or_else(|| unknown(&queue))?);
         let tags = attributes.tags();
         Ok(json!({ "Tags": (!tags.is_empty()).then_some(tags) }).into())
     }
 }
 
-impl Attributes {
+impl QueueAttributes {
     pub(crate) fn tags(&self) -> BTreeMap<&str, &str> {
         let labels = self.labels.iter();
         labels.filter_map(|(name, value)| Some((name.strip_prefix(LABEL)?, &**value))).collect()

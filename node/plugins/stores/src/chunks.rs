@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::errors::{Error, OUTCOME_UNKNOWN, TRY_AGAIN};
 use crate::lane::RETRY_PAUSE;
-use crate::store::{Backend, DEADLINE, run_until};
+use crate::store::{DEADLINE, StoreBackend, run_until};
 
 /// Chunks that are written at once. The small records of all other clients stand behind them in the log.
 const WRITTEN_AT_ONCE: usize = 4;
@@ -15,7 +15,7 @@ const WRITTEN_AT_ONCE: usize = 4;
 /// Chunks that are read in one message.
 const AT_ONCE: usize = 16;
 
-impl Backend {
+impl StoreBackend {
     /// Stores the chunks of some calls, and yields the blob that names them.
     pub(crate) async fn stage(&self, partition: PartitionId, calls: &[u8]) -> Result<Blob, Error> {
         let mut chunks = Vec::new();

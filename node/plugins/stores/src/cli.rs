@@ -4,7 +4,7 @@ use std::io::stdout;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use client::operate::asking::{Asking, OperateError};
+use client::operate::asking::{ClientOptions, OperateError};
 use client::operate::moves::word;
 use client::operate::progress::{hint, print, read};
 use client::operate::table::{Table, bytes, or_dash};
@@ -12,7 +12,7 @@ use http::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::transfer::{JsonLines, Options, Output, compare, export, import};
+use crate::transfer::{ImportOptions, JsonLines, TransferOutput, compare, export, import};
 
 const PATH: &str = "/v2/stores";
 
@@ -28,7 +28,7 @@ enum Command {
     /// Lists the stores with their usage.
     #[command(after_help = "Examples:\n  roost stores list\n\n\
         A volatile store counts hits, misses and evictions from the last change of its leaders.")]
-    List(Asking),
+    List(ClientOptions),
     /// Creates a store. Its layout and its durability never change.
     #[command(after_help = "Examples:\n  roost stores create jobs\n  \
         roost stores create cache --layout sharded --durability volatile --eviction lfu")]
@@ -116,7 +116,7 @@ struct OfStore {
     #[arg(value_parser = word)]
     store: String,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -180,7 +180,8 @@ impl Transfer {
     fn run(self) -> Result<(), crate::transfer::Error> {
         match self {
             Self::Import { pair, replace, skip_unsupported } => {
-                let options = Options { replaces: replace, skips_unsupported: skip_unsupported };
+                let options =
+                    ImportOptions { replaces: replace, skips_unsupported: skip_unsupported };
                 import(&pair.source, &pair.flags.store, options, &mut *pair.flags.output())
             }
             Self::Compare(pair) => {
@@ -192,7 +193,7 @@ impl Transfer {
 }
 
 impl TransferFlags {
-    fn output(&self) -> Box<dyn Output> {
+    fn output(&self) -> Box<dyn TransferOutput> {
         if self.json { Box::new(JsonLines(stdout())) } else { Box::new(stdout()) }
     }
 }
@@ -217,7 +218,7 @@ impl Budget {
 }
 
 /// Prints the stores of all pages.
-async fn list(asking: &Asking) -> Result<(), OperateError> {
+async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
     let (mut stores, mut path) = (Vec::new(), Some(format!("{PATH}?limit=50")));
     while let Some(next) = path {
         let page = asking.request(Method::GET, next, None).await?;

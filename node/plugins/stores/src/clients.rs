@@ -7,25 +7,25 @@ use resp::{Protocol, Reply};
 use stores::stores::commands::dispatch::{shown, subcommand_error};
 use tokio::time::Instant;
 
-use crate::connection::Connection;
+use crate::connection::RedisConnection;
 use crate::errors::Error;
 
 /// Longest name of a client or of its library, in bytes.
 const NAME_BYTES_MAX: usize = 1_000;
 
 /// A connection, as `CLIENT LIST` shows it.
-pub(crate) struct Client {
+pub(crate) struct ClientListing {
     addresses: (SocketAddr, SocketAddr),
     opened_at: Instant,
     active_at: Instant,
     /// Its own, that of its library, and the version of that.
     pub(crate) names: [String; 3],
-    state: State,
+    state: ClientSnapshot,
 }
 
 /// The state in which a connection last began to wait.
 #[derive(Clone, Copy, Default)]
-struct State {
+struct ClientSnapshot {
     database: u8,
     protocol: Protocol,
     /// Channels, patterns and shard channels.
@@ -36,7 +36,7 @@ struct State {
     buffer_bytes: [usize; 4],
 }
 
-impl Client {
+impl ClientListing {
     pub(crate) fn new(from: SocketAddr, to: SocketAddr) -> Self {
         let (now, (names, state)) = (Instant::now(), Default::default());
         Self { addresses: (from, to), opened_at: now, active_at: now, names, state }
@@ -50,7 +50,7 @@ impl Client {
     fn line(&self, id: u64) -> String {
         let Self { addresses: (from, to), names: [name, library, version], state, .. } = self;
         let [age, idle] = [self.opened_at, self.active_at].map(|it| it.elapsed().as_secs());
-        let State { database, subscriptions: [channels, patterns, shards], .. } = state;
+        let ClientSnapshot { database, subscriptions: [channels, patterns, shards], .. } = state;
         let [input, free, partial, output] = state.buffer_bytes;
         let (queued, all) = (state.queued.map_or(-1, i64::from), input + free + partial + output);
         let protocol = if state.protocol == Protocol::Resp3 { 3 } else { 2 };
@@ -68,10 +68,10 @@ pub(crate) fn checked_name(word: &[u8]) -> Result<String, Error> {
     Ok(name.ok_or("ERR Client names cannot contain spaces, newlines or special characters.")?)
 }
 
-impl Connection {
+impl RedisConnection {
     /// Updates what listings show of this connection.
     pub(crate) fn publish_state(&self) {
-        let state = State {
+        let state = ClientSnapshot {
             database: self.database,
             protocol: self.protocol,
             subscriptions: self.subscriber.counts(),
@@ -122,7 +122,7 @@ impl Connection {
         })
     }
 
-    fn list_clients(&self, is_wanted: impl Fn(u64, &Client) -> bool) -> Reply {
+    fn list_clients(&self, is_wanted: impl Fn(u64, &ClientListing) -> bool) -> Reply {
         self.publish_state();
         let all = self.store().clients.with(|all| all.clone());
         let lines = all

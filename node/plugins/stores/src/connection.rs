@@ -14,17 +14,17 @@ use stores::stores::api::Mode;
 use stores::stores::commands::dispatch::{BLOCKS, Command};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::clients::Client;
-use crate::errors::Failure;
-use crate::monitor::{Monitor, next_lines};
-use crate::part::Server;
-use crate::pipeline::{Pipeline, Replies};
-use crate::session::{Grant, revoked};
-use crate::socket::Socket;
+use crate::clients::ClientListing;
+use crate::errors::RedisCallError;
+use crate::monitor::{MonitorQueue, next_lines};
+use crate::part::RedisServer;
+use crate::pipeline::{Pipeline, ReplyMode};
+use crate::session::{StoreGrant, revoked};
+use crate::socket::BufferedSocket;
 use crate::store::OpenStore;
 use crate::subscriptions::Subscriber;
-use crate::tracking::Tracking;
-use crate::transaction::{Transaction, Watch};
+use crate::tracking::ClientTracking;
+use crate::transaction::{Transaction, WatchedKey};
 
 /// How long a client may take to authenticate.
 const AUTHENTICATION_MAX: Duration = Duration::from_mins(1);
@@ -41,33 +41,33 @@ const ID_BITS: u32 = 40;
 /// Commands that a transaction does not queue.
 const UNQUEUED: [&str; 6] = ["discard", "exec", "multi", "quit", "reset", "watch"];
 
-pub(crate) struct Connection {
-    pub(crate) server: Arc<Server>,
-    pub(crate) socket: Socket,
+pub(crate) struct RedisConnection {
+    pub(crate) server: Arc<RedisServer>,
+    pub(crate) socket: BufferedSocket,
     pub(crate) id: u64,
     pub(crate) from: SocketAddr,
     pub(crate) to: SocketAddr,
     pub(crate) visitor: Visitor,
     pub(crate) opened_at: Instant,
-    pub(crate) listed: Arc<tasks::Shared<Client>>,
+    pub(crate) listed: Arc<tasks::Shared<ClientListing>>,
     /// Says when the node stops.
     pub(crate) held: Arc<gateway::connections::Connection>,
-    pub(crate) grant: Option<Grant>,
+    pub(crate) grant: Option<StoreGrant>,
     pub(crate) protocol: Protocol,
     pub(crate) database: u8,
     /// Whether `READONLY` is in effect, which only cluster clients send.
     pub(crate) accepts_replica: bool,
     pub(crate) transaction: Option<Transaction>,
-    pub(crate) watches: Vec<Watch>,
+    pub(crate) watches: Vec<WatchedKey>,
     pub(crate) subscriber: Subscriber,
-    pub(crate) tracking: Option<Tracking>,
-    pub(crate) monitor: Option<Arc<Monitor>>,
+    pub(crate) tracking: Option<ClientTracking>,
+    pub(crate) monitor: Option<Arc<MonitorQueue>>,
     pub(crate) pipeline: Pipeline,
 }
 
 /// Serves a connection until it ends.
 pub(crate) async fn serve(
-    server: Arc<Server>,
+    server: Arc<RedisServer>,
     Accepted { stream, from, to, connection }: Accepted,
 ) {
     server.connections.inc();
@@ -75,10 +75,10 @@ pub(crate) async fn serve(
     let id =
         (u64::from(server.node()) << ID_BITS) + server.last_id.fetch_add(1, Ordering::Relaxed) + 1;
     let usage = server.memory.as_ref().map(|it| it.usage(id));
-    let mut connection = Connection {
+    let mut connection = RedisConnection {
         id,
         server,
-        socket: Socket::new(stream, usage),
+        socket: BufferedSocket::new(stream, usage),
         from,
         to,
         visitor: Visitor::of_socket(from.ip()),
@@ -91,7 +91,7 @@ pub(crate) async fn serve(
         transaction,
         watches,
         subscriber,
-        listed: Arc::new(tasks::Shared::new(Client::new(from, to))),
+        listed: Arc::new(tasks::Shared::new(ClientListing::new(from, to))),
         tracking: None,
         monitor: None,
         pipeline,
@@ -104,15 +104,15 @@ pub(crate) async fn serve(
     drop(timeout(CLOSE_MAX, connection.socket.close()).await);
 }
 
-impl Drop for Connection {
+impl Drop for RedisConnection {
     fn drop(&mut self) {
         self.sign_out();
         self.server.connections.dec();
     }
 }
 
-impl Connection {
-    async fn run(&mut self) -> Result<Infallible, Failure> {
+impl RedisConnection {
+    async fn run(&mut self) -> Result<Infallible, RedisCallError> {
         loop {
             self.wait().await?;
             self.push_waiting()?;
@@ -126,7 +126,7 @@ impl Connection {
     }
 
     /// Waits for input, and passes messages on meanwhile.
-    pub(crate) async fn wait(&mut self) -> Result<(), Failure> {
+    pub(crate) async fn wait(&mut self) -> Result<(), RedisCallError> {
         self.socket.queued_bytes = self.transaction.as_ref().map_or(0, Transaction::bytes);
         loop {
             self.publish_state();
@@ -134,20 +134,20 @@ impl Connection {
             let too_late = async { sleep_until(self.opened_at + AUTHENTICATION_MAX).await };
             tokio::select! {
                 biased;
-                () = self.held.ended() => return Err(Failure::Closed),
-                () = revoked(&mut self.grant) => return Err(Failure::Closed),
+                () = self.held.ended() => return Err(RedisCallError::Closed),
+                () = revoked(&mut self.grant) => return Err(RedisCallError::Closed),
                 received = self.socket.receive() => return Ok(received?),
                 Some(push) = self.subscriber.inbox.recv() => {
                     self.push(push)?;
                     self.push_waiting()?;
                 }
                 lines = next_lines(self.monitor.as_deref()) => self.show(&lines)?,
-                () = too_late, if is_stranger => return Err(Failure::Closed),
+                () = too_late, if is_stranger => return Err(RedisCallError::Closed),
             }
         }
     }
 
-    async fn answer_all(&mut self) -> Result<(), Failure> {
+    async fn answer_all(&mut self) -> Result<(), RedisCallError> {
         loop {
             let answered = match self.socket.next() {
                 Ok(None) => return Ok(()),
@@ -156,10 +156,10 @@ impl Connection {
                 Err(ProtocolError(error)) => {
                     self.await_hub().await?;
                     self.reply(&Reply::Error(error));
-                    Err(Failure::Closed)
+                    Err(RedisCallError::Closed)
                 }
             };
-            if let Err(Failure::Refused(error)) = answered {
+            if let Err(RedisCallError::Refused(error)) = answered {
                 self.count_error(&error);
                 self.await_hub().await?;
                 self.untrack_queued();
@@ -169,23 +169,23 @@ impl Connection {
                 answered?;
             }
             match self.pipeline.replies {
-                Replies::On | Replies::Off => {}
-                Replies::SkipNext => self.pipeline.replies = Replies::Skip,
-                Replies::Skip => {
+                ReplyMode::On | ReplyMode::Off => {}
+                ReplyMode::SkipNext => self.pipeline.replies = ReplyMode::Skip,
+                ReplyMode::Skip => {
                     Box::pin(self.settle()).await?;
                     self.await_hub().await?;
-                    self.pipeline.replies = Replies::On;
+                    self.pipeline.replies = ReplyMode::On;
                 }
             }
         }
     }
 
-    async fn dispatch(&mut self, call: Call) -> Result<(), Failure> {
+    async fn dispatch(&mut self, call: Call) -> Result<(), RedisCallError> {
         self.server.commands.inc();
         let words = call.words();
         // A page in a browser can make it send a request with commands in its body.
         if [&b"post"[..], b"host:"].iter().any(|it| words[0].eq_ignore_ascii_case(it)) {
-            return Err(Failure::Closed);
+            return Err(RedisCallError::Closed);
         }
         let command = Command::of(&words).inspect_err(|_| self.count_rejected(words[0]))?;
         let name = command.name;

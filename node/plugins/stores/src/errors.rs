@@ -11,26 +11,26 @@ use stores::stores::commands::dispatch::OUT_OF_MEMORY;
 pub(crate) type Error = String;
 
 /// Why a call has no reply of its own.
-pub(crate) enum Failure {
+pub(crate) enum RedisCallError {
     /// It is answered with this error, and aborts a transaction that is being queued.
     Refused(Error),
     /// The connection ends.
     Closed,
 }
 
-impl From<Error> for Failure {
+impl From<Error> for RedisCallError {
     fn from(error: Error) -> Self {
         Self::Refused(error)
     }
 }
 
-impl From<&str> for Failure {
+impl From<&str> for RedisCallError {
     fn from(error: &str) -> Self {
         Self::Refused(error.to_owned())
     }
 }
 
-impl From<io::Error> for Failure {
+impl From<io::Error> for RedisCallError {
     fn from(_: io::Error) -> Self {
         Self::Closed
     }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::errors::{Error, TRY_AGAIN};
 use crate::observer::is_of_keyspace;
-use crate::store::{Backend, DEADLINE, next_event, run_until};
+use crate::store::{DEADLINE, StoreBackend, next_event, run_until};
 
 /// Most orders that are recorded together.
 const ORDERS_MAX: usize = 1_000;
@@ -30,10 +30,10 @@ const RENEW_PERIOD: Duration = Duration::from_secs(LISTENER_TTL.as_secs() / 4);
 pub(crate) type Message = (Audience, Binary, Vec<u8>);
 
 /// Sender of pushes to a connection.
-pub(crate) type Inbox = mpsc::UnboundedSender<Push>;
+pub(crate) type Inbox = mpsc::UnboundedSender<SubscriberPush>;
 
 /// What a connection gets, in order.
-pub(crate) enum Push {
+pub(crate) enum SubscriberPush {
     /// A message, and the pattern that has matched.
     Message(Arc<Message>, Option<Binary>),
     /// Its oldest order has taken effect here, or has failed.
@@ -47,15 +47,15 @@ pub(crate) enum Push {
 }
 
 /// A subscriber adds or removes topics.
-pub(crate) struct Order {
+pub(crate) struct SubscriptionChange {
     pub(crate) client: u64,
     pub(crate) inbox: Inbox,
     pub(crate) topics: Vec<Topic>,
     pub(crate) is_adding: bool,
 }
 
-struct Hub {
-    backend: Arc<Backend>,
+struct PubSubHub {
+    backend: Arc<StoreBackend>,
     partition: PartitionId,
     subscribers: BTreeMap<Topic, BTreeMap<u64, Inbox>>,
     /// Topics whose recorded number may be wrong.
@@ -70,12 +70,12 @@ struct Hub {
 
 /// Runs a hub until its store has no connection.
 pub(crate) async fn run(
-    backend: Arc<Backend>,
+    backend: Arc<StoreBackend>,
     partition: PartitionId,
-    mut orders: mpsc::UnboundedReceiver<Order>,
+    mut orders: mpsc::UnboundedReceiver<SubscriptionChange>,
 ) {
     let (subscribers, unrecorded, listener, messages, position) = Default::default();
-    let mut hub = Hub {
+    let mut hub = PubSubHub {
         backend,
         partition,
         subscribers,
@@ -99,14 +99,14 @@ pub(crate) async fn run(
     }
 }
 
-impl Hub {
+impl PubSubHub {
     /// Carries out orders at one place among the messages: each subscriber gets those that were published while it counted.
-    async fn change(&mut self, orders: Vec<Order>) {
+    async fn change(&mut self, orders: Vec<SubscriptionChange>) {
         let deadline = Instant::now() + DEADLINE;
         let recorded = timeout_at(deadline, self.record(&orders, deadline)).await;
         let recorded = recorded.unwrap_or_else(|_| Err(TRY_AGAIN.to_owned()));
         let count = orders.len() as u64;
-        for Order { client, inbox, topics, is_adding } in orders {
+        for SubscriptionChange { client, inbox, topics, is_adding } in orders {
             for topic in topics {
                 let of_topic = self.subscribers.entry(topic.clone()).or_default();
                 if !is_adding {
@@ -121,7 +121,7 @@ impl Hub {
                     self.backend.subscribers.with(|all| all.insert(topic, of_topic.len()));
                 }
             }
-            drop(inbox.send(Push::Done(
+            drop(inbox.send(SubscriberPush::Done(
                 recorded.clone().or_else(|it| if is_adding { Err(it) } else { Ok(()) }),
             )));
         }
@@ -135,8 +135,12 @@ impl Hub {
     }
 
     /// Records the numbers of subscribers as they are after some orders, and delivers the messages up to there.
-    async fn record(&mut self, orders: &[Order], deadline: Instant) -> Result<(), Error> {
-        for Order { client, topics, is_adding, .. } in orders {
+    async fn record(
+        &mut self,
+        orders: &[SubscriptionChange],
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        for SubscriptionChange { client, topics, is_adding, .. } in orders {
             let has = |topic: &Topic| {
                 self.subscribers.get(topic).is_some_and(|it| it.contains_key(client))
             };
@@ -243,7 +247,9 @@ impl Hub {
                 "too many keyspace notifications of one command; closing their subscribers"
             );
             let topics = self.subscribers.iter().filter(|it| is_of_keyspace(it.0));
-            return topics.flat_map(|it| it.1.values()).for_each(|it| drop(it.send(Push::Lost)));
+            return topics
+                .flat_map(|it| it.1.values())
+                .for_each(|it| drop(it.send(SubscriberPush::Lost)));
         }
         let (is_shard, channel) = (message.0 == Audience::Shard, &message.1);
         let kind = if is_shard { Topic::Shard } else { Topic::Channel };
@@ -260,7 +266,7 @@ impl Hub {
                 Topic::Pattern(_) => continue,
             };
             for it in inboxes.values() {
-                drop(it.send(Push::Message(Arc::clone(message), pattern.cloned())));
+                drop(it.send(SubscriberPush::Message(Arc::clone(message), pattern.cloned())));
             }
         }
     }
@@ -269,7 +275,7 @@ impl Hub {
     fn lose(&mut self) {
         let inboxes =
             std::mem::take(&mut self.subscribers).into_values().flat_map(BTreeMap::into_values);
-        inboxes.for_each(|it| drop(it.send(Push::Lost)));
+        inboxes.for_each(|it| drop(it.send(SubscriberPush::Lost)));
         self.backend.subscribers.with(BTreeMap::clear);
         (self.unrecorded, self.listener, self.messages, self.position) = Default::default();
     }

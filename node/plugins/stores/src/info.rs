@@ -12,7 +12,7 @@ use stores::stores::commands::info::Info;
 use stores::stores::commands::{glob, table};
 use tokio::time::Instant;
 
-use crate::connection::Connection;
+use crate::connection::RedisConnection;
 use crate::errors::Error;
 use crate::settings::budget;
 use crate::store::{DEADLINE, OpenStore, run_until};
@@ -20,7 +20,7 @@ use crate::store::{DEADLINE, OpenStore, run_until};
 /// Longest pattern for the names of commands. It bounds the time of matching.
 const PATTERN_BYTES_MAX: usize = 1_000;
 
-impl Connection {
+impl RedisConnection {
     /// Keys and memory are those of the whole store; clients and commands are those of this node.
     pub(crate) async fn info(&mut self, wanted: &[&[u8]]) -> Result<Reply, Error> {
         let store = Arc::clone(self.store());

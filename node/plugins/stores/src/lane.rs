@@ -22,9 +22,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::errors::{self, Error, TRY_AGAIN};
 use crate::statistics::nanos_of_outcomes;
-use crate::store::{Backend, DEADLINE, next_event, run_long};
-use crate::waiters::{Wait, Waiters};
-use crate::work::Work;
+use crate::store::{DEADLINE, StoreBackend, next_event, run_long};
+use crate::waiters::{BlockedCall, BlockedCalls};
+use crate::work::PendingUnit;
 
 /// Most bytes of the units of a batch, within the limit of a command.
 const BATCH_BYTES_MAX: usize = 60_000;
@@ -49,15 +49,15 @@ pub(crate) type Outcomes = Vec<Result<Outcome, Error>>;
 type Sent = (Result<Result<Ran, BatchError>, Problem>, Batch);
 
 /// What a connection asks of a lane.
-pub(crate) enum Order {
-    Run(Job),
+pub(crate) enum LaneRequest {
+    Run(LaneJob),
     /// A client with a blocked call has gone.
     Abandoned,
 }
 
 /// Units of one connection, which run in order. A unit that may block is a job of its own.
-pub(crate) struct Job {
-    works: VecDeque<Work>,
+pub(crate) struct LaneJob {
+    works: VecDeque<PendingUnit>,
     outcomes: Outcomes,
     /// What those take. The memory budget counts them only once the connection has them.
     held_bytes: usize,
@@ -65,20 +65,20 @@ pub(crate) struct Job {
     reply: oneshot::Sender<Outcomes>,
     /// Alive while its client waits.
     interest: Weak<()>,
-    pub(crate) wait: Option<Wait>,
+    pub(crate) wait: Option<BlockedCall>,
 }
 
-struct Lane {
-    backend: Arc<Backend>,
+struct PartitionLane {
+    backend: Arc<StoreBackend>,
     partition: PartitionId,
     /// Names the lane in the signals of its batches.
     sender: u64,
     /// Counts batches and blocked calls.
     counter: u64,
-    queue: VecDeque<Job>,
+    queue: VecDeque<LaneJob>,
     /// Most units of the next batch. It follows how many the partition has done at once.
     units_max: usize,
-    waiters: Waiters,
+    waiters: BlockedCalls,
     signals: Option<mpsc::Receiver<Event>>,
     polled_at: Instant,
     /// When the partition has last got on with a batch. Jobs that wait behind its work do not time out.
@@ -87,9 +87,9 @@ struct Lane {
     linger: (usize, Instant),
 }
 
-impl Job {
+impl LaneJob {
     pub(crate) fn new(
-        works: Vec<Work>,
+        works: Vec<PendingUnit>,
         deadline: Instant,
         interest: Weak<()>,
     ) -> (Self, oneshot::Receiver<Outcomes>) {
@@ -129,14 +129,14 @@ impl Job {
 
 /// Runs a lane until its store has no connection.
 pub(crate) async fn run(
-    backend: Arc<Backend>,
+    backend: Arc<StoreBackend>,
     partition: PartitionId,
-    mut orders: mpsc::UnboundedReceiver<Order>,
+    mut orders: mpsc::UnboundedReceiver<LaneRequest>,
 ) {
     let sender =
         u64::from_le_bytes(*backend.gateway.driver.ports.secret().first_chunk().expect("32 bytes"));
-    let (queue, waiters, polled_at) = (VecDeque::new(), Waiters::default(), Instant::now());
-    let mut lane = Lane {
+    let (queue, waiters, polled_at) = (VecDeque::new(), BlockedCalls::default(), Instant::now());
+    let mut lane = PartitionLane {
         backend,
         partition,
         sender,
@@ -156,8 +156,8 @@ pub(crate) async fn run(
             biased;
             event = next_event(&mut lane.signals) => lane.hear(event),
             order = orders.recv() => match order {
-                Some(Order::Run(job)) => lane.queue.push_back(job),
-                Some(Order::Abandoned) => lane.waiters.drop_abandoned(),
+                Some(LaneRequest::Run(job)) => lane.queue.push_back(job),
+                Some(LaneRequest::Abandoned) => lane.waiters.drop_abandoned(),
                 None => return,
             },
             () = async { sleep_until(timer.unwrap_or(lane.polled_at)).await }, if timer.is_some_and(|it| lane.queue.is_empty() || it <= Instant::now()) => lane.time_out(),
@@ -166,7 +166,7 @@ pub(crate) async fn run(
     }
 }
 
-impl Lane {
+impl PartitionLane {
     fn timer(&self) -> Option<Instant> {
         let is_polled = self.partition.is_volatile || self.signals.is_none();
         let poll =
@@ -232,20 +232,20 @@ impl Lane {
         }
     }
 
-    fn finish(&mut self, Job { outcomes, reply, wait, .. }: Job) {
+    fn finish(&mut self, LaneJob { outcomes, reply, wait, .. }: LaneJob) {
         let marks = wait.map_or_default(|it| it.marks);
         self.wake(&marks.into_iter().map(|mark| Signal { mark, count: 1 }).collect::<Vec<_>>());
         drop(reply.send(outcomes));
     }
 
     /// The works that come next, as far as they can run.
-    fn works(&mut self) -> impl Iterator<Item = &mut Work> {
+    fn works(&mut self) -> impl Iterator<Item = &mut PendingUnit> {
         let jobs = self.queue.iter_mut().take_while(|it| !it.is_abandoned());
         jobs.flat_map(|it| &mut it.works).take_while(|it| it.error.is_none())
     }
 
     /// Runs one batch.
-    async fn turn(&mut self, orders: &mpsc::UnboundedReceiver<Order>) {
+    async fn turn(&mut self, orders: &mpsc::UnboundedReceiver<LaneRequest>) {
         self.linger.0 = 0;
         self.settle();
         let Some(deadline) = self.queue.front().map(|it| it.deadline) else { return };
@@ -316,7 +316,7 @@ impl Lane {
     }
 
     /// The work of a unit of the last batch.
-    fn sent_work(&mut self, unit: usize) -> &mut Work {
+    fn sent_work(&mut self, unit: usize) -> &mut PendingUnit {
         self.queue.iter_mut().flat_map(|it| &mut it.works).nth(unit).expect("it was sent")
     }
 
@@ -361,8 +361,8 @@ impl Lane {
 
     fn park(
         &mut self,
-        mut job: Job,
-        mut work: Work,
+        mut job: LaneJob,
+        mut work: PendingUnit,
         Blocked { marks, timeout_ms, pinned }: Blocked,
     ) {
         if job.wait.is_none() {
@@ -379,7 +379,7 @@ impl Lane {
             let until = Instant::now()
                 .checked_add(Duration::from_millis(timeout_ms))
                 .filter(|_| timeout_ms > 0);
-            job.wait = Some(Wait {
+            job.wait = Some(BlockedCall {
                 number: self.counter,
                 marks,
                 until,
@@ -436,7 +436,7 @@ impl Lane {
     /// Gives each queued call a unit of its own.
     fn separate(&mut self) {
         for job in &mut self.queue {
-            job.works = job.works.drain(..).flat_map(Work::separate).collect();
+            job.works = job.works.drain(..).flat_map(PendingUnit::separate).collect();
         }
     }
 

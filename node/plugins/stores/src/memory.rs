@@ -31,7 +31,7 @@ const BURST_FACTOR: usize = 4;
 /// The units of a holder, since when it has any, and its id.
 type Rank = (Reverse<usize>, Instant, u64);
 
-type Holders = BTreeMap<Rank, Holder>;
+type Holders = BTreeMap<Rank, MemoryHolder>;
 
 /// The share of all connections of a node. No limit counts the largest holder, which may exceed the share alone.
 pub(crate) struct ClientMemory {
@@ -40,7 +40,7 @@ pub(crate) struct ClientMemory {
 }
 
 /// What one connection holds, until it is dropped.
-pub(crate) struct Usage {
+pub(crate) struct ConnectionMemory {
     memory: Arc<ClientMemory>,
     id: u64,
     rank: Option<Rank>,
@@ -49,21 +49,21 @@ pub(crate) struct Usage {
 
 /// The size of the buffers of a connection.
 #[derive(Clone, Copy)]
-pub(crate) struct Buffers {
+pub(crate) struct BufferSizes {
     pub(crate) bytes: usize,
     /// The part that could not wait for room: messages to a subscriber, and replies without chunks.
     pub(crate) unpaced_bytes: usize,
 }
 
-struct Holder {
+struct MemoryHolder {
     task: Waker,
     changed_at: Instant,
-    awaits: Awaits,
+    awaits: MemoryWait,
     is_unpaced: bool,
 }
 
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Awaits {
+enum MemoryWait {
     Client,
     Room,
     Store,
@@ -75,8 +75,8 @@ impl ClientMemory {
         Arc::new(Self { units_max, holders: Shared::default() })
     }
 
-    pub(crate) fn usage(self: &Arc<Self>, id: u64) -> Usage {
-        Usage { memory: Arc::clone(self), id, rank: None, timer: None }
+    pub(crate) fn usage(self: &Arc<Self>, id: u64) -> ConnectionMemory {
+        ConnectionMemory { memory: Arc::clone(self), id, rank: None, timer: None }
     }
 
     /// The last rank that may grow. None if all may.
@@ -90,7 +90,8 @@ impl ClientMemory {
 
     /// Evicts holders above the limits, and wakes those that have room now.
     fn enforce(&self, holders: &mut Holders, now: Instant) {
-        let is_stalled = |it: &Holder| it.awaits == Awaits::Client && now - it.changed_at >= STALL;
+        let is_stalled =
+            |it: &MemoryHolder| it.awaits == MemoryWait::Client && now - it.changed_at >= STALL;
         while let Some(rank @ (_, _, client)) = victim(holders, self.units_max, is_stalled)
             .or_else(|| victim(holders, BURST_FACTOR * self.units_max, |it| it.is_unpaced))
             && let Some(holder) = holders.remove(&rank)
@@ -100,16 +101,16 @@ impl ClientMemory {
         }
         let cutoff = self.cutoff(holders);
         for (rank, holder) in &*holders {
-            if holder.awaits == Awaits::Room && cutoff.is_none_or(|it| *rank <= it) {
+            if holder.awaits == MemoryWait::Room && cutoff.is_none_or(|it| *rank <= it) {
                 holder.task.wake_by_ref();
             }
         }
     }
 }
 
-impl Usage {
+impl ConnectionMemory {
     /// Records the buffers while they wait for the client. An eviction wakes `waker`, and every call fails from then on.
-    pub(crate) fn record(&mut self, buffers: Buffers, waker: &Waker) -> io::Result<()> {
+    pub(crate) fn record(&mut self, buffers: BufferSizes, waker: &Waker) -> io::Result<()> {
         self.update(buffers, None, waker).map(drop)
     }
 
@@ -117,11 +118,11 @@ impl Usage {
     pub(crate) fn poll_room(
         &mut self,
         cx: &mut Context<'_>,
-        buffers: Buffers,
+        buffers: BufferSizes,
         more_bytes: usize,
     ) -> Poll<io::Result<()>> {
         self.timer = None;
-        while self.update(buffers, Some(more_bytes), cx.waker())? == Awaits::Room {
+        while self.update(buffers, Some(more_bytes), cx.waker())? == MemoryWait::Room {
             if self.timer.insert(Box::pin(sleep(STALL_PERIOD))).as_mut().poll(cx).is_pending() {
                 return Poll::Pending;
             }
@@ -131,13 +132,13 @@ impl Usage {
 
     fn update(
         &mut self,
-        buffers: Buffers,
+        buffers: BufferSizes,
         more_bytes: Option<usize>,
         waker: &Waker,
-    ) -> io::Result<Awaits> {
+    ) -> io::Result<MemoryWait> {
         let (before, units) = (self.rank, (buffers.bytes + more_bytes.unwrap_or(0)) / UNIT_BYTES);
         if before.is_none() && units == 0 {
-            return Ok(Awaits::Client);
+            return Ok(MemoryWait::Client);
         }
         self.memory.holders.with(|holders| {
             let (now, held) = (Instant::now(), before.and_then(|it| holders.remove(&it)));
@@ -149,21 +150,23 @@ impl Usage {
             let place = (Reverse((buffers.bytes / UNIT_BYTES).max(1)), since, self.id);
             let wanted = (units > 0).then_some((Reverse(units), since, self.id));
             let (awaits, after) = if more_bytes.is_none() || units == 0 {
-                (Awaits::Client, wanted)
+                (MemoryWait::Client, wanted)
             } else if self.memory.cutoff(holders).is_some_and(|it| it < place) {
-                (Awaits::Room, Some(place))
+                (MemoryWait::Room, Some(place))
             } else {
-                (Awaits::Store, wanted)
+                (MemoryWait::Store, wanted)
             };
             self.rank = after;
             if let Some(rank) = after {
-                let unchanged = held.filter(|it| after == before && it.awaits != Awaits::Room);
+                let unchanged = held.filter(|it| after == before && it.awaits != MemoryWait::Room);
                 let changed_at = unchanged.map_or(now, |it| it.changed_at);
                 let is_unpaced = buffers.unpaced_bytes > buffers.bytes / 2;
-                holders
-                    .insert(rank, Holder { task: waker.clone(), changed_at, awaits, is_unpaced });
+                holders.insert(
+                    rank,
+                    MemoryHolder { task: waker.clone(), changed_at, awaits, is_unpaced },
+                );
             }
-            if after != before || awaits == Awaits::Room {
+            if after != before || awaits == MemoryWait::Room {
                 self.memory.enforce(holders, now);
             }
             Ok(awaits)
@@ -171,14 +174,18 @@ impl Usage {
     }
 }
 
-impl Drop for Usage {
+impl Drop for ConnectionMemory {
     fn drop(&mut self) {
-        drop(self.record(Buffers { bytes: 0, unpaced_bytes: 0 }, Waker::noop()));
+        drop(self.record(BufferSizes { bytes: 0, unpaced_bytes: 0 }, Waker::noop()));
     }
 }
 
 /// The largest of some holders, if the others among them exceed a limit.
-fn victim(holders: &Holders, units_max: usize, counts: impl Fn(&Holder) -> bool) -> Option<Rank> {
+fn victim(
+    holders: &Holders,
+    units_max: usize,
+    counts: impl Fn(&MemoryHolder) -> bool,
+) -> Option<Rank> {
     let mut ranks = holders.iter().filter(|it| counts(it.1)).map(|it| *it.0);
     let largest = ranks.next()?;
     (ranks.map(|(Reverse(units), ..)| units).sum::<usize>() > units_max).then_some(largest)
@@ -190,13 +197,13 @@ mod tests {
 
     const LONG_BYTES: usize = 8 << 20;
 
-    fn paced(bytes: usize) -> Buffers {
-        Buffers { bytes, unpaced_bytes: 0 }
+    fn paced(bytes: usize) -> BufferSizes {
+        BufferSizes { bytes, unpaced_bytes: 0 }
     }
 
-    fn may_grow(client: &mut Usage, bytes: usize, more_bytes: usize) -> bool {
+    fn may_grow(client: &mut ConnectionMemory, bytes: usize, more_bytes: usize) -> bool {
         let awaits = client.update(paced(bytes), Some(more_bytes), Waker::noop());
-        awaits.expect("it is not evicted") != Awaits::Room
+        awaits.expect("it is not evicted") != MemoryWait::Room
     }
 
     #[test]
@@ -229,7 +236,8 @@ mod tests {
     fn stalled_holder_is_evicted_and_waiting_one_is_not() {
         let memory = ClientMemory::new(1);
         let mut clients = [0, 1, 2].map(|id| memory.usage(id));
-        let is_kept = |it: &mut Usage| it.record(paced(LONG_BYTES), Waker::noop()).is_ok();
+        let is_kept =
+            |it: &mut ConnectionMemory| it.record(paced(LONG_BYTES), Waker::noop()).is_ok();
         assert_eq!(clients.each_mut().map(is_kept), [true; 3]);
         assert!(!may_grow(&mut clients[2], LONG_BYTES, 0));
         memory.holders.with(|it| memory.enforce(it, Instant::now() + STALL));
@@ -252,7 +260,7 @@ mod tests {
             (1, BURST_FACTOR << 20, true),
         ];
         for (index, bytes, is_kept) in steps {
-            let buffers = Buffers { bytes, unpaced_bytes: bytes };
+            let buffers = BufferSizes { bytes, unpaced_bytes: bytes };
             assert_eq!(clients[index].record(buffers, Waker::noop()).is_ok(), is_kept);
         }
         drop(clients);

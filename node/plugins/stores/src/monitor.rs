@@ -9,8 +9,8 @@ use stores::stores::commands::dispatch::Command;
 use tasks::Shared;
 use tokio::sync::Notify;
 
-use crate::connection::Connection;
-use crate::errors::Failure;
+use crate::connection::RedisConnection;
+use crate::errors::RedisCallError;
 
 /// Unsent bytes above which a monitor is closed.
 const UNSENT_BYTES_MAX: usize = 32 << 20;
@@ -23,12 +23,12 @@ const WORD_BYTES_MAX: usize = 4_096;
 pub(crate) struct Monitors {
     /// Spares calls the lock while there are none.
     is_any: AtomicBool,
-    all: Shared<Vec<Weak<Monitor>>>,
+    all: Shared<Vec<Weak<MonitorQueue>>>,
 }
 
 /// The lines that a monitoring connection has yet to send.
 #[derive(Default)]
-pub(crate) struct Monitor {
+pub(crate) struct MonitorQueue {
     lines: Shared<Vec<u8>>,
     added: Notify,
 }
@@ -52,13 +52,13 @@ pub(crate) fn redacted(
 }
 
 /// The next lines for a connection that may be no monitor.
-pub(crate) async fn next_lines(monitor: Option<&Monitor>) -> Vec<u8> {
+pub(crate) async fn next_lines(monitor: Option<&MonitorQueue>) -> Vec<u8> {
     let Some(monitor) = monitor else { return std::future::pending().await };
     monitor.added.notified().await;
     monitor.lines.with(std::mem::take)
 }
 
-impl Connection {
+impl RedisConnection {
     pub(crate) fn start_monitor(&mut self) -> Reply {
         if self.monitor.is_none() {
             let monitor = Arc::downgrade(self.monitor.insert(Arc::default()));
@@ -96,17 +96,17 @@ impl Connection {
     }
 
     /// Sends lines to a monitor, or closes one that does not keep up.
-    pub(crate) fn show(&mut self, lines: &[u8]) -> Result<(), Failure> {
+    pub(crate) fn show(&mut self, lines: &[u8]) -> Result<(), RedisCallError> {
         if self.socket.unsent_bytes() + lines.len() > UNSENT_BYTES_MAX {
             tracing::info!(from = %self.from, "closing a monitor that does not read its lines");
-            return Err(Failure::Closed);
+            return Err(RedisCallError::Closed);
         }
         self.socket.output.extend_from_slice(lines);
         Ok(())
     }
 }
 
-impl Monitor {
+impl MonitorQueue {
     /// Adds a line, and yields whether there is room for more.
     fn add(&self, line: &[u8]) -> bool {
         let bytes = self.lines.with(|lines| {

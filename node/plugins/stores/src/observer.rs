@@ -14,20 +14,20 @@ use tokio::time::{Instant, sleep};
 
 use crate::errors::{Error, OUTCOME_UNKNOWN};
 use crate::hub::Inbox;
-use crate::store::{Backend, DEADLINE, OpenStore, run_until};
-use crate::tracker::{Caches, Tracker};
+use crate::store::{DEADLINE, OpenStore, StoreBackend, run_until};
+use crate::tracker::{ClientCaches, InvalidationTracker};
 
 /// Time between two sweeps of a volatile partition whose keys are observed. It cannot wake itself.
 pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(200);
 
 /// The observers of one store on one node.
 #[derive(Default)]
-pub(crate) struct Observers {
+pub(crate) struct KeyspaceObservers {
     /// Of all connections, by their ids.
     pub(crate) inboxes: Shared<BTreeMap<u64, Inbox>>,
-    pub(crate) caches: Arc<Shared<Caches>>,
+    pub(crate) caches: Arc<Shared<ClientCaches>>,
     /// Alive while a connection tracks keys.
-    pub(crate) tracker: Shared<Weak<Tracker>>,
+    pub(crate) tracker: Shared<Weak<InvalidationTracker>>,
     /// Alive while a subscriber of a volatile store may want keyspace notifications.
     sweeper: Shared<Weak<()>>,
 }
@@ -74,7 +74,7 @@ pub(crate) fn sweeper(store: &OpenStore) -> Arc<()> {
     })
 }
 
-async fn sweep(backend: Arc<Backend>, partition: PartitionId, interest: Weak<()>) {
+async fn sweep(backend: Arc<StoreBackend>, partition: PartitionId, interest: Weak<()>) {
     while interest.strong_count() > 0 {
         if let Err(error) = backend.sweep(partition).await {
             tracing::debug!(%partition, error, "sweep of a volatile partition failed; retrying");
@@ -102,7 +102,7 @@ impl OpenStore {
     }
 }
 
-impl Backend {
+impl StoreBackend {
     /// Sweeps a volatile partition if notifications are on. That brings it their setting, which it loses with its keys.
     async fn sweep(&self, partition: PartitionId) -> Result<(), Error> {
         let read = run_until(&self.pass, Instant::now() + DEADLINE, |cx| {

@@ -19,7 +19,7 @@ use tasks::Shared;
 use tokio::time::Instant;
 
 use crate::memory::ClientMemory;
-use crate::statistics::Statistics;
+use crate::statistics::StoreStatistics;
 use crate::store::OpenStore;
 use crate::topology::ClusterPort;
 use crate::{connection, keyring, topology};
@@ -41,7 +41,7 @@ pub struct RedisPort {
 }
 
 /// What all connections of a node share.
-pub(crate) struct Server {
+pub(crate) struct RedisServer {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) open_store: Option<StoreName>,
     /// Where cluster clients reach it, once it listens.
@@ -50,7 +50,7 @@ pub(crate) struct Server {
     /// Logs that cluster clients lack a cluster port.
     pub(crate) cluster_port_warning: Once,
     /// By the ids of their stores.
-    pub(crate) statistics: Shared<BTreeMap<Id, Arc<Statistics>>>,
+    pub(crate) statistics: Shared<BTreeMap<Id, Arc<StoreStatistics>>>,
     pub(crate) connections_max: usize,
     /// The stores that have connections, by their ids.
     pub(crate) stores: Shared<BTreeMap<Id, Weak<OpenStore>>>,
@@ -78,7 +78,7 @@ impl Part for RedisPort {
         let connections =
             IntGauge::new("roost_store_connections", "Connections to the Redis port.");
         let commands = IntCounter::new("roost_store_commands_total", "Commands on the Redis port.");
-        let server = Arc::new(Server {
+        let server = Arc::new(RedisServer {
             gateway: Arc::clone(&node.gateway),
             open_store: self.open_store,
             address: OnceLock::new(),
@@ -123,7 +123,7 @@ impl Part for RedisPort {
     }
 }
 
-impl Server {
+impl RedisServer {
     /// The number of this node.
     pub(crate) fn node(&self) -> u32 {
         self.gateway.client.router().peers().me().0

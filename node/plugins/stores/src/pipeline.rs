@@ -15,12 +15,12 @@ use stores::stores::commands::dispatch::{Command, NO_SCRIPT};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use crate::connection::Connection;
-use crate::errors::{self, Error, Failure, OUTCOME_UNKNOWN, TRY_AGAIN};
-use crate::lane::{Job, Order, Outcomes};
+use crate::connection::RedisConnection;
+use crate::errors::{self, Error, OUTCOME_UNKNOWN, RedisCallError, TRY_AGAIN};
+use crate::lane::{LaneJob, LaneRequest, Outcomes};
 use crate::socket::OUTPUT_BYTES_MAX;
 use crate::store::{DEADLINE, enter};
-use crate::work::Work;
+use crate::work::PendingUnit;
 
 /// Longest wait for a reader while messages or invalidations pile up for it.
 const STALL_MAX: Duration = Duration::from_secs(10);
@@ -28,20 +28,20 @@ const STALL_MAX: Duration = Duration::from_secs(10);
 /// The calls that are not answered yet.
 #[derive(Default)]
 pub(crate) struct Pipeline {
-    owed: Vec<Owed>,
-    works: BTreeMap<PartitionId, Vec<Work>>,
+    owed: Vec<PendingReply>,
+    works: BTreeMap<PartitionId, Vec<PendingUnit>>,
     /// Whether a call of this read has timed out. The later ones are refused: their client may have given up.
     pub(crate) is_late: bool,
     /// Whether the client has given up, so that the calls of later reads are refused too.
     pub(crate) has_gone: bool,
     /// Until when the replies of the calls that were sent last wait for memory, if any of them may write.
     write_deadline: Option<Instant>,
-    pub(crate) replies: Replies,
+    pub(crate) replies: ReplyMode,
 }
 
 /// What `CLIENT REPLY` has chosen. It changes only while no reply is owed.
 #[derive(Clone, Copy, Default, Eq, PartialEq)]
-pub(crate) enum Replies {
+pub(crate) enum ReplyMode {
     #[default]
     On,
     Off,
@@ -51,7 +51,7 @@ pub(crate) enum Replies {
     Skip,
 }
 
-enum Owed {
+enum PendingReply {
     Known(Vec<u8>),
     /// So many of the next replies of a partition.
     Of(PartitionId, usize),
@@ -67,7 +67,7 @@ impl Pipeline {
     }
 }
 
-impl Connection {
+impl RedisConnection {
     /// Answers a call, behind those before it.
     pub(crate) fn reply(&mut self, reply: &Reply) {
         if self.is_muted() {
@@ -78,42 +78,42 @@ impl Connection {
         }
         let mut bytes = Vec::new();
         reply.write(self.protocol, &mut bytes);
-        self.pipeline.owed.push(Owed::Known(bytes));
+        self.pipeline.owed.push(PendingReply::Known(bytes));
     }
 
     pub(crate) fn is_muted(&self) -> bool {
-        self.pipeline.replies != Replies::On
+        self.pipeline.replies != ReplyMode::On
     }
 
     /// `CLIENT REPLY`
     pub(crate) fn choose_replies(&mut self, word: &[u8]) -> Result<Reply, Error> {
         self.pipeline.replies = match &*word.to_ascii_lowercase() {
-            b"on" => Replies::On,
-            b"skip" if self.pipeline.replies != Replies::Off => Replies::SkipNext,
-            b"off" | b"skip" => Replies::Off,
+            b"on" => ReplyMode::On,
+            b"skip" if self.pipeline.replies != ReplyMode::Off => ReplyMode::SkipNext,
+            b"off" | b"skip" => ReplyMode::Off,
             _ => return Err("ERR syntax error".to_owned()),
         };
         Ok(Reply::ok())
     }
 
-    /// Adds a unit to those that [`Connection::settle`] sends and answers.
+    /// Adds a unit to those that [`RedisConnection::settle`] sends and answers.
     pub(crate) async fn submit(
         &mut self,
         partition: PartitionId,
         calls: Vec<u8>,
         mode: Mode,
         writes: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RedisCallError> {
         let work = self.work(partition, calls, mode, writes).await?;
         self.pipeline.works.entry(partition).or_default().push(work);
-        self.pipeline.owed.push(Owed::Of(partition, 1));
+        self.pipeline.owed.push(PendingReply::Of(partition, 1));
         Ok(())
     }
 
     /// Adds a call to the unit of the one before it, and returns whether that was possible. Scripts stay apart, because a
     /// refused call of a shared unit is tried twice.
     pub(crate) fn join(&mut self, partition: PartitionId, command: &Command, call: &[u8]) -> bool {
-        let Some(&Owed::Of(last, _)) = self.pipeline.owed.last() else { return false };
+        let Some(&PendingReply::Of(last, _)) = self.pipeline.owed.last() else { return false };
         if last != partition || command.has(NO_SCRIPT) || self.is_noloop() {
             return false;
         }
@@ -123,23 +123,23 @@ impl Connection {
                 && it.unit.database == self.database
                 && it.join(call)
         });
-        if is_joined && let Some(Owed::Of(_, count)) = self.pipeline.owed.last_mut() {
+        if is_joined && let Some(PendingReply::Of(_, count)) = self.pipeline.owed.last_mut() {
             *count += 1;
         }
         is_joined
     }
 
     /// Runs the units that have gathered, and sends all replies that are owed.
-    pub(crate) async fn settle(&mut self) -> Result<(), Failure> {
+    pub(crate) async fn settle(&mut self) -> Result<(), RedisCallError> {
         if self.pipeline.owed.is_empty() {
             return Ok(());
         }
         self.write_owed().await?;
-        Ok(self.await_output(Until::WithinLimit).await?)
+        Ok(self.await_output(FlushCondition::WithinLimit).await?)
     }
 
-    /// As [`Connection::settle`], but the replies stay in the output until the socket is polled.
-    pub(crate) async fn write_owed(&mut self) -> Result<(), Failure> {
+    /// As [`RedisConnection::settle`], but the replies stay in the output until the socket is polled.
+    pub(crate) async fn write_owed(&mut self) -> Result<(), RedisCallError> {
         if self.pipeline.owed.is_empty() {
             return Ok(());
         }
@@ -147,8 +147,8 @@ impl Connection {
         let mut outcomes = self.run_works(works).await;
         for owed in std::mem::take(&mut self.pipeline.owed) {
             match owed {
-                Owed::Known(bytes) => self.socket.output.extend_from_slice(&bytes),
-                Owed::Of(partition, mut count) => {
+                PendingReply::Known(bytes) => self.socket.output.extend_from_slice(&bytes),
+                PendingReply::Of(partition, mut count) => {
                     while count > 0 {
                         let outcome = outcomes.get_mut(&partition).and_then(Iterator::next);
                         count -= if let Some(Ok(outcome)) = &outcome { outcome.count() } else { 1 };
@@ -166,7 +166,7 @@ impl Connection {
         partitions: impl IntoIterator<Item = PartitionId>,
         (calls, mode): (&[u8], Mode),
         writes: bool,
-    ) -> Result<Vec<(PartitionId, Outcome)>, Failure> {
+    ) -> Result<Vec<(PartitionId, Outcome)>, RedisCallError> {
         self.settle().await?;
         let (mut works, mut outcomes) = (BTreeMap::new(), Vec::new());
         for partition in partitions {
@@ -193,7 +193,7 @@ impl Connection {
         partition: PartitionId,
         call: Call,
         writes: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RedisCallError> {
         self.settle().await?;
         let work = self.work(partition, call.into_bytes(), Mode::Single, writes).await?;
         let interest = Arc::new(());
@@ -207,12 +207,12 @@ impl Connection {
             }
         }
         drop(interest);
-        self.store().order(partition, Order::Abandoned);
+        self.store().order(partition, LaneRequest::Abandoned);
         // A pop that is under way while the node stops still reaches its client.
         if let Some(outcome @ Ok(_)) = coming.await.ok().and_then(|mut it| it.pop()) {
             self.write(partition, Some(outcome)).await?;
         }
-        Err(Failure::Closed)
+        Err(RedisCallError::Closed)
     }
 
     async fn work(
@@ -221,7 +221,7 @@ impl Connection {
         calls: Vec<u8>,
         mode: Mode,
         writes: bool,
-    ) -> Result<Work, Failure> {
+    ) -> Result<PendingUnit, RedisCallError> {
         let trace = self.trace(&calls);
         let calls =
             if writes && self.is_noloop() { Unit::with_client(self.id, &calls) } else { calls };
@@ -233,11 +233,15 @@ impl Connection {
         let is_read_only = self.grant.as_ref().is_none_or(|it| it.is_read_only);
         let is_resp3 = self.protocol == Protocol::Resp3;
         let unit = Unit { calls, mode, database: self.database, is_resp3, is_read_only };
-        Ok(Work { unit, count: 1, writes: writes && !is_read_only, error: None, trace })
+        Ok(PendingUnit { unit, count: 1, writes: writes && !is_read_only, error: None, trace })
     }
 
     /// Stores long calls. That may take longer than their client waits, and one that has gone will send them again.
-    async fn stage(&mut self, partition: PartitionId, calls: &[u8]) -> Result<Blob, Failure> {
+    async fn stage(
+        &mut self,
+        partition: PartitionId,
+        calls: &[u8],
+    ) -> Result<Blob, RedisCallError> {
         self.settle().await?;
         if self.pipeline.is_late {
             return Err(TRY_AGAIN.into());
@@ -252,7 +256,7 @@ impl Connection {
 
     async fn run_works(
         &mut self,
-        works: BTreeMap<PartitionId, Vec<Work>>,
+        works: BTreeMap<PartitionId, Vec<PendingUnit>>,
     ) -> BTreeMap<PartitionId, <Outcomes as IntoIterator>::IntoIter> {
         let (began, mut outcomes) = (Instant::now(), BTreeMap::new());
         let (is_volatile, is_tracked) = (
@@ -293,7 +297,7 @@ impl Connection {
     /// Sends works to their lanes, as one request to the rate limits.
     async fn send(
         &mut self,
-        works: BTreeMap<PartitionId, Vec<Work>>,
+        works: BTreeMap<PartitionId, Vec<PendingUnit>>,
         interest: &Arc<()>,
     ) -> (Option<Pass>, Sent) {
         let (deadline, secret) =
@@ -304,14 +308,14 @@ impl Connection {
             works.values().flatten().any(|it| it.writes).then_some(deadline);
         let mut sent = Vec::new();
         for (partition, works) in works {
-            let (mut job, outcomes) = Job::new(works, deadline, Arc::downgrade(interest));
+            let (mut job, outcomes) = LaneJob::new(works, deadline, Arc::downgrade(interest));
             if let Err(problem) = &pass {
                 job.fail(&errors::of_problem(problem));
             }
             if self.pipeline.is_late {
                 job.fail(TRY_AGAIN);
             }
-            self.store().order(partition, Order::Run(job));
+            self.store().order(partition, LaneRequest::Run(job));
             sent.push((partition, outcomes));
         }
         (pass.ok(), sent)
@@ -322,7 +326,7 @@ impl Connection {
         &mut self,
         partition: PartitionId,
         outcome: Option<Result<Outcome, Error>>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RedisCallError> {
         if self.is_muted() {
             return Ok(());
         }
@@ -356,27 +360,27 @@ impl Connection {
     /// for its reader, and for memory only until its deadline.
     async fn await_room(&mut self, bytes: usize) -> io::Result<()> {
         if let Some(deadline) = self.pipeline.write_deadline {
-            self.await_output(Until::WithinLimit).await?;
+            self.await_output(FlushCondition::WithinLimit).await?;
             return timeout_at(deadline, self.socket.reserve(bytes)).await.unwrap_or(Ok(()));
         }
         let held = Arc::clone(&self.held);
         tokio::select! {
             biased;
-            waited = self.await_output(Until::Taken) => waited?,
+            waited = self.await_output(FlushCondition::Taken) => waited?,
             () = held.ended() => {}
         }
-        self.await_output(Until::Room(bytes)).await
+        self.await_output(FlushCondition::Room(bytes)).await
     }
 
     /// The inbox is not read meanwhile, so this fails if that fills for a client that takes nothing.
-    async fn await_output(&mut self, until: Until) -> io::Result<()> {
+    async fn await_output(&mut self, until: FlushCondition) -> io::Result<()> {
         loop {
             let (unsent_bytes, socket) = (self.socket.unsent_bytes(), &mut self.socket);
             let wait = async {
                 match until {
-                    Until::WithinLimit => socket.send(OUTPUT_BYTES_MAX).await,
-                    Until::Taken => socket.await_reader().await,
-                    Until::Room(bytes) => socket.reserve(bytes).await,
+                    FlushCondition::WithinLimit => socket.send(OUTPUT_BYTES_MAX).await,
+                    FlushCondition::Taken => socket.await_reader().await,
+                    FlushCondition::Room(bytes) => socket.reserve(bytes).await,
                 }
             };
             if let Ok(waited) = timeout(STALL_MAX, wait).await {
@@ -392,7 +396,7 @@ impl Connection {
 
 /// The end of a wait for the output.
 #[derive(Clone, Copy)]
-enum Until {
+enum FlushCondition {
     WithinLimit,
     Taken,
     /// So many bytes are reserved.

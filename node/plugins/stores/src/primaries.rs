@@ -11,19 +11,19 @@ use stores::stores::api::{Partitions, SLOTS, slot_of};
 use stores::stores::commands::dispatch::subcommand_error;
 use stores::stores::commands::slots::NO_CLUSTER;
 
-use crate::connection::Connection;
-use crate::errors::{Error, Failure, TRY_AGAIN};
+use crate::connection::RedisConnection;
+use crate::errors::{Error, RedisCallError, TRY_AGAIN};
 use crate::topology::{cluster_ports, reports, split};
 
 /// A node as clients are told of it. One without slots is a replica of the first.
-struct Member {
+struct RedisClusterNode {
     node: u32,
     host: String,
     port: u16,
     slots: Vec<Range<u32>>,
 }
 
-impl Connection {
+impl RedisConnection {
     /// `CLUSTER`, `READONLY` and `READWRITE`. Reads stay linearizable.
     pub(crate) async fn cluster(&mut self, words: &[&[u8]]) -> Result<Reply, Error> {
         if self.store().first.count == 1 {
@@ -55,21 +55,26 @@ impl Connection {
 
     /// Whether this node is named as a replica. Cluster clients add its subscribers to those of the primary, which counts all.
     /// `READONLY` alone does not tell, because some clients also send it to primaries.
-    pub(crate) async fn is_on_replica(&mut self) -> Result<bool, Failure> {
+    pub(crate) async fn is_on_replica(&mut self) -> Result<bool, RedisCallError> {
         self.settle().await?;
         let members = self.members().await?;
         Ok(replicas(&members).any(|it| it.node == self.server.node()))
     }
 
     /// The nodes that answer, in the order of their numbers. Of the primaries, only the first has its usual port.
-    async fn members(&mut self) -> Result<Vec<Member>, Error> {
+    async fn members(&mut self) -> Result<Vec<RedisClusterNode>, Error> {
         let (server, first) = (&*self.server, self.store().first);
         let (nodes, ports) = futures::join!(reports(server), cluster_ports(server));
         let own = nodes.iter().position(|it| it.0 == server.node()).ok_or(TRY_AGAIN)?;
         let mut members = Vec::new();
         for (node, report) in &nodes {
             let (host, port) = split(&report.address).ok_or(TRY_AGAIN)?;
-            members.push(Member { node: *node, host: host.to_owned(), port, slots: Vec::new() });
+            members.push(RedisClusterNode {
+                node: *node,
+                host: host.to_owned(),
+                port,
+                slots: Vec::new(),
+            });
         }
         let lacks_ports = nodes.len() > 1 && nodes.iter().any(|it| !ports.contains_key(&it.0));
         if lacks_ports {
@@ -108,7 +113,7 @@ impl Connection {
 
 /// Clients know only primaries with slots, and the node that lists the keys may lead no partition. It gets slot 0, whose
 /// primary redis-py asks by default.
-fn give_each_a_slot(primaries: &mut [Member]) {
+fn give_each_a_slot(primaries: &mut [RedisClusterNode]) {
     let lowest = primaries[1..].iter_mut().flat_map(|it| &mut it.slots).find(|it| it.start == 0);
     if let Some(slots) = lowest {
         slots.start = 1;
@@ -132,36 +137,36 @@ fn bounds(slots: &Range<u32>) -> [Reply; 2] {
 }
 
 /// There are replicas only beside a single primary.
-fn replicas(members: &[Member]) -> impl Iterator<Item = &Member> {
+fn replicas(members: &[RedisClusterNode]) -> impl Iterator<Item = &RedisClusterNode> {
     members.iter().filter(|it| it.slots.is_empty())
 }
 
 /// `CLUSTER SLOTS`
-fn slots(members: &[Member]) -> Reply {
+fn slots(members: &[RedisClusterNode]) -> Reply {
     let mut ranges: Vec<_> =
         members.iter().flat_map(|it| it.slots.iter().map(move |slots| (slots, it))).collect();
     ranges.sort_by_key(|it| it.0.start);
     Reply::array(ranges.into_iter().map(|(slots, primary)| {
-        let nodes = once(primary).chain(replicas(members)).map(Member::endpoint);
+        let nodes = once(primary).chain(replicas(members)).map(RedisClusterNode::endpoint);
         Reply::array(bounds(slots).into_iter().chain(nodes))
     }))
 }
 
 /// `CLUSTER SHARDS`
-fn shards(members: &[Member]) -> Reply {
+fn shards(members: &[RedisClusterNode]) -> Reply {
     Reply::array(members.iter().filter(|it| !it.slots.is_empty()).map(|primary| {
         let slots = Reply::array(primary.slots.iter().flat_map(bounds));
-        let nodes = once(primary).chain(replicas(members)).map(Member::fields);
+        let nodes = once(primary).chain(replicas(members)).map(RedisClusterNode::fields);
         Reply::fields([("slots", slots), ("nodes", Reply::array(nodes))])
     }))
 }
 
 /// `CLUSTER NODES` on node `me`.
-fn lines(members: &[Member], me: u32) -> String {
+fn lines(members: &[RedisClusterNode], me: u32) -> String {
     members.iter().map(|it| it.line(me, members[0].node)).collect()
 }
 
-impl Member {
+impl RedisClusterNode {
     fn endpoint(&self) -> Reply {
         let Self { node, host, port, .. } = self;
         Reply::array([Reply::bulk(host), Reply::Integer((*port).into()), Reply::bulk(id_of(*node))])
@@ -203,8 +208,12 @@ mod tests {
 
     #[test]
     fn nodes_without_slots_are_replicas_of_the_first() {
-        let mut members =
-            [1, 2].map(|node| Member { node, host: "h".to_owned(), port: 7, slots: Vec::new() });
+        let mut members = [1, 2].map(|node| RedisClusterNode {
+            node,
+            host: "h".to_owned(),
+            port: 7,
+            slots: Vec::new(),
+        });
         members[0].slots.push(0..9);
         let [one, two] = [1, 2].map(id_of);
         assert_eq!(
@@ -220,7 +229,7 @@ mod tests {
 
     #[test]
     fn the_first_primary_keeps_slot_zero_when_it_leads_all() {
-        let mut primaries = [vec![0..4, 4..8], Vec::new()].map(|slots| Member {
+        let mut primaries = [vec![0..4, 4..8], Vec::new()].map(|slots| RedisClusterNode {
             node: 0,
             host: String::new(),
             port: 0,
@@ -232,7 +241,7 @@ mod tests {
 
     #[test]
     fn the_first_primary_gets_slot_zero() {
-        let mut primaries = [vec![2..4, 6..8], vec![0..2, 4..6]].map(|slots| Member {
+        let mut primaries = [vec![2..4, 6..8], vec![0..2, 4..6]].map(|slots| RedisClusterNode {
             node: 0,
             host: String::new(),
             port: 0,
@@ -244,12 +253,8 @@ mod tests {
 
     #[test]
     fn nodes_that_lead_nothing_get_one_slot() {
-        let mut primaries = [Vec::new(), vec![0..2, 2..9], Vec::new()].map(|slots| Member {
-            node: 0,
-            host: String::new(),
-            port: 0,
-            slots,
-        });
+        let mut primaries = [Vec::new(), vec![0..2, 2..9], Vec::new()]
+            .map(|slots| RedisClusterNode { node: 0, host: String::new(), port: 0, slots });
         give_each_a_slot(&mut primaries);
         assert_eq!(
             primaries.map(|it| format!("{:?}", it.slots)),

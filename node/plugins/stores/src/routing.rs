@@ -10,15 +10,15 @@ use stores::stores::api::{Mode, Outcome, PartitionId, slot_of};
 use stores::stores::commands::dispatch::{ALL_PARTITIONS, CHANNELS, Command};
 use stores::stores::commands::{scan, slots};
 
-use crate::connection::Connection;
-use crate::errors::{Error, Failure, OUTCOME_UNKNOWN};
+use crate::connection::RedisConnection;
+use crate::errors::{Error, OUTCOME_UNKNOWN, RedisCallError};
 use crate::socket::OUTPUT_BYTES_MAX;
 
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
 
 /// Where the keys of a call or a transaction are.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Place(Option<u16>);
+pub(crate) struct KeyPlacement(Option<u16>);
 
 /// Whether the connection answers a call, also in a transaction.
 pub(crate) fn is_own(command: &Command, words: &[&[u8]]) -> bool {
@@ -27,7 +27,7 @@ pub(crate) fn is_own(command: &Command, words: &[&[u8]]) -> bool {
         || command.name == "cluster" && !slots::reads_keys(words[1])
 }
 
-impl Place {
+impl KeyPlacement {
     /// Adds the keys of a call, or the slot that it names.
     pub(crate) fn add_call(
         &mut self,
@@ -65,13 +65,13 @@ impl Place {
     }
 }
 
-impl Connection {
+impl RedisConnection {
     /// The partition that a call is sent to. None: it has been answered.
     pub(crate) async fn route(
         &mut self,
         command: &'static Command,
         words: &[&[u8]],
-    ) -> Result<Option<PartitionId>, Failure> {
+    ) -> Result<Option<PartitionId>, RedisCallError> {
         self.observe(command, words);
         if is_own(command, words) || matches!(command.name, "ping" | "echo" | "select" | "unwatch")
         {
@@ -85,7 +85,7 @@ impl Connection {
             self.reply(&reply);
             return Ok(None);
         }
-        let (first, mut place) = (self.store().first, Place::default());
+        let (first, mut place) = (self.store().first, KeyPlacement::default());
         Ok(match command.name {
             "function" if first.count > 1 && self.server.cluster_port.get().is_some() => {
                 Box::pin(self.manage_functions(command, words)).await.map(|()| None)?
@@ -111,7 +111,7 @@ impl Connection {
         partitions: impl IntoIterator<Item = PartitionId>,
         words: &[&[u8]],
         writes: bool,
-    ) -> Result<Vec<Vec<u8>>, Failure> {
+    ) -> Result<Vec<Vec<u8>>, RedisCallError> {
         let (backend, call) = (Arc::clone(&self.store().backend), Call::of(words).into_bytes());
         let (mut replies, mut total_bytes) = (Vec::new(), 0);
         for (partition, outcome) in self.ask(partitions, (&call, Mode::Single), writes).await? {
@@ -132,7 +132,11 @@ impl Connection {
     }
 
     /// Runs a call on every partition, and merges the replies. It is not atomic.
-    async fn broadcast(&mut self, command: &Command, words: &[&[u8]]) -> Result<(), Failure> {
+    async fn broadcast(
+        &mut self,
+        command: &Command,
+        words: &[&[u8]],
+    ) -> Result<(), RedisCallError> {
         let first = self.store().first;
         let mut replies = self.replies(first.siblings(), words, command.may_write()).await?;
         let number = |reply: &Vec<u8>| header(&mut &reply[..]);
@@ -171,10 +175,10 @@ impl Connection {
         &mut self,
         command: &Command,
         words: &[&[u8]],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RedisCallError> {
         let error = match self.broadcast(command, words).await {
-            Err(Failure::Refused(error)) => error,
-            done @ (Ok(()) | Err(Failure::Closed)) => return done,
+            Err(RedisCallError::Refused(error)) => error,
+            done @ (Ok(()) | Err(RedisCallError::Closed)) => return done,
         };
         let library =
             error.strip_prefix("ERR Library '").and_then(|it| it.strip_suffix("' already exists"));

@@ -15,10 +15,10 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::clients::checked_name;
-use crate::connection::Connection;
-use crate::errors::{self, Error, Failure};
+use crate::connection::RedisConnection;
+use crate::errors::{self, Error, RedisCallError};
 use crate::keyring::only_store;
-use crate::statistics::{Origin, Statistics};
+use crate::statistics::{CallOrigin, StoreStatistics};
 use crate::store::{DEADLINE, OpenStore, enter, find, run_until};
 use crate::{info, slowlog, tracking};
 
@@ -28,7 +28,7 @@ const WRONG_PASSWORD: &str = "WRONGPASS invalid username-password pair or user i
 const PIPELINED: [&str; 7] = ["discard", "echo", "exec", "multi", "ping", "select", "unwatch"];
 
 /// What a connection may use.
-pub(crate) struct Grant {
+pub(crate) struct StoreGrant {
     pub(crate) store: Arc<OpenStore>,
     /// The secret of its key; none on the open store.
     pub(crate) secret: Option<String>,
@@ -36,14 +36,14 @@ pub(crate) struct Grant {
     key: Option<(Id, watch::Receiver<()>)>,
     pub(crate) is_read_only: bool,
     changes: watch::Receiver<Option<Store>>,
-    pub(crate) origin: Arc<Origin>,
+    pub(crate) origin: Arc<CallOrigin>,
     /// That of the latest call.
     pub(crate) command: Option<&'static Command>,
 }
 
 /// Waits until the key or the store of a connection is deleted, or its key has expired.
-pub(crate) async fn revoked(grant: &mut Option<Grant>) {
-    let Some(Grant { store, key, changes, .. }) = grant else {
+pub(crate) async fn revoked(grant: &mut Option<StoreGrant>) {
+    let Some(StoreGrant { store, key, changes, .. }) = grant else {
         return std::future::pending().await;
     };
     let deleted = async { drop(changes.wait_for(Option::is_none).await) };
@@ -76,13 +76,13 @@ fn opens(key: &ApiKey, method: &str, store: &StoreName) -> bool {
     STORE_DATA.admits(&key.scopes, method, Some(&store.to_string()))
 }
 
-impl Connection {
+impl RedisConnection {
     /// Answers a command that no partition runs.
     pub(crate) async fn run_own(
         &mut self,
         command: &'static Command,
         words: &[&[u8]],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RedisCallError> {
         if !PIPELINED.contains(&command.name) {
             self.settle().await?;
         }
@@ -91,7 +91,7 @@ impl Connection {
         }
         let reply = self.measured_reply(command, words).await?;
         self.reply(&reply);
-        if command.name == "quit" { Err(Failure::Closed) } else { Ok(()) }
+        if command.name == "quit" { Err(RedisCallError::Closed) } else { Ok(()) }
     }
 
     /// The reply to such a command. Its time counts for the store that the connection had before it.
@@ -99,7 +99,7 @@ impl Connection {
         &mut self,
         command: &'static Command,
         words: &[&[u8]],
-    ) -> Result<Reply, Failure> {
+    ) -> Result<Reply, RedisCallError> {
         let (origin, began) =
             (self.grant.as_ref().map(|it| Arc::clone(&it.origin)), Instant::now());
         let reply = self.own_reply(command, words).await;
@@ -115,7 +115,11 @@ impl Connection {
         reply
     }
 
-    async fn own_reply(&mut self, command: &Command, words: &[&[u8]]) -> Result<Reply, Failure> {
+    async fn own_reply(
+        &mut self,
+        command: &Command,
+        words: &[&[u8]],
+    ) -> Result<Reply, RedisCallError> {
         Ok(match (command.name, &words[1..]) {
             ("quit", _) => Reply::ok(),
             ("multi", _) => self.multi(),
@@ -156,7 +160,7 @@ impl Connection {
     }
 
     /// The grant of a connection that has authenticated.
-    pub(crate) fn granted(&self) -> &Grant {
+    pub(crate) fn granted(&self) -> &StoreGrant {
         self.grant.as_ref().expect("other commands need authentication")
     }
 
@@ -214,18 +218,18 @@ impl Connection {
             self.sign_out();
             self.database = 0;
         }
-        let statistics = Statistics::of(&self.server, store.first.store);
+        let statistics = StoreStatistics::of(&self.server, store.first.store);
         statistics.connections.fetch_add(self.grant.is_none().into(), Relaxed);
         let client = Arc::clone(&self.listed);
         let client_name = tasks::Shared::new(client.with(|it| it.names[0].clone()));
-        let origin = Arc::new(Origin { statistics, address: self.from, name: client_name });
+        let origin = Arc::new(CallOrigin { statistics, address: self.from, name: client_name });
         store.clients.with(|all| all.insert(self.id, client));
         let changes = store.backend.store.subscribe();
         let is_read_only = key.as_ref().is_some_and(|it| !opens(&it.0, "PUT", name));
         let secret = key.as_ref().map(|it| it.1.to_owned());
         let key = key.map(|(key, secret)| (key.id, watch_key(&store, key, secret.to_owned())));
         self.grant =
-            Some(Grant { store, secret, key, is_read_only, changes, origin, command: None });
+            Some(StoreGrant { store, secret, key, is_read_only, changes, origin, command: None });
         self.socket.parser.is_authenticated = true;
         self.open_inbox();
         Ok(())
@@ -234,7 +238,7 @@ impl Connection {
     /// Ends all that the connection has in its store.
     pub(crate) fn sign_out(&mut self) {
         self.count_traffic();
-        let Some(Grant { store, .. }) = self.grant.take() else { return };
+        let Some(StoreGrant { store, .. }) = self.grant.take() else { return };
         store.clients.with(|all| all.remove(&self.id));
         self.close_inbox(&store);
         self.monitor = None;

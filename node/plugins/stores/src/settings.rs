@@ -11,7 +11,7 @@ use stores::stores::commands::dispatch::{shown, subcommand_error};
 use stores::stores::commands::glob;
 use stores::stores::commands::info::eviction_policy;
 
-use crate::connection::Connection;
+use crate::connection::RedisConnection;
 use crate::errors::Error;
 use crate::observer;
 use crate::slowlog::ENTRIES_MAX;
@@ -52,7 +52,7 @@ pub(crate) fn budget(store: &OpenStore) -> Option<Budget> {
     store.backend.store.borrow().as_ref().and_then(|it| it.budget)
 }
 
-impl Connection {
+impl RedisConnection {
     pub(crate) async fn config(&mut self, words: &[&[u8]]) -> Result<Reply, Error> {
         match (&*words[1].to_ascii_lowercase(), words[2..].as_chunks()) {
             (b"get", _) if words.len() > 2 => return self.get_settings(&words[2..]).await,

@@ -14,10 +14,10 @@ use stores::stores::commands::table;
 use tasks::Shared;
 use tokio::time::Instant;
 
-use crate::connection::Connection;
+use crate::connection::RedisConnection;
 use crate::errors::Error;
 use crate::monitor::redacted;
-use crate::statistics::Origin;
+use crate::statistics::CallOrigin;
 
 /// Highest `slowlog-max-len`. An entry takes up to 6 KB.
 pub(crate) const ENTRIES_MAX: i64 = 10_000;
@@ -35,10 +35,10 @@ pub(crate) struct SlowLog {
     /// `slowlog-max-len`
     pub(crate) entries_max: AtomicI64,
     /// The next id, and the entries with the latest first.
-    entries: Shared<(u64, VecDeque<Entry>)>,
+    entries: Shared<(u64, VecDeque<SlowlogEntry>)>,
 }
 
-struct Entry {
+struct SlowlogEntry {
     id: u64,
     ended_at: Instant,
     micros: u64,
@@ -57,13 +57,13 @@ impl Default for SlowLog {
 
 impl SlowLog {
     /// Logs a call if it was slow.
-    pub(crate) fn offer(&self, origin: &Origin, micros: u64, words: impl FnOnce() -> Words) {
+    pub(crate) fn offer(&self, origin: &CallOrigin, micros: u64, words: impl FnOnce() -> Words) {
         if !u64::try_from(self.threshold_micros.load(Relaxed)).is_ok_and(|it| micros >= it) {
             return;
         }
         let (words, address, name) = (words(), origin.address, origin.name.with(|it| it.clone()));
         self.entries.with(|(id, entries)| {
-            entries.push_front(Entry {
+            entries.push_front(SlowlogEntry {
                 id: *id,
                 ended_at: Instant::now(),
                 micros,
@@ -96,7 +96,7 @@ pub(crate) fn words_of_unit(command: &Command, mut calls: &[u8]) -> Words {
     words_of(command, &head.into_iter().chain(calls.flatten()).collect::<Vec<_>>())
 }
 
-impl Connection {
+impl RedisConnection {
     pub(crate) fn slowlog(&self, words: &[&[u8]]) -> Result<Reply, Error> {
         let entries = &self.statistics().slow_log.entries;
         let count = match (&*words[1].to_ascii_lowercase(), &words[2..]) {
@@ -114,7 +114,7 @@ impl Connection {
         let count = count.ok_or("ERR count should be greater than or equal to -1")?;
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         let now = self.server.unix_time();
-        let show = |entry: &Entry| {
+        let show = |entry: &SlowlogEntry| {
             Reply::Array(vec![
                 entry.id.into(),
                 now.saturating_sub(entry.ended_at.elapsed()).as_secs().into(),

@@ -11,7 +11,7 @@ use gateway::own_port::Stream;
 use resp::request::{CALL_BYTES_MAX, Parser, ProtocolError, Request};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::memory::{Buffers, Usage};
+use crate::memory::{BufferSizes, ConnectionMemory};
 
 /// Bytes of one read, and of the buffers that an idle connection keeps.
 const READ_BYTES: usize = 16 << 10;
@@ -25,7 +25,7 @@ const AHEAD_BYTES_MAX: usize = 128 << 10;
 /// Bytes of unsent replies above which no call is read.
 pub(crate) const OUTPUT_BYTES_MAX: usize = 64 << 20;
 
-pub(crate) struct Socket {
+pub(crate) struct BufferedSocket {
     stream: Box<dyn Stream>,
     pub(crate) parser: Parser,
     input: Vec<u8>,
@@ -43,11 +43,11 @@ pub(crate) struct Socket {
     pub(crate) queued_bytes: usize,
     /// Bytes received and sent since they were last taken.
     pub(crate) traffic_bytes: [u64; 2],
-    usage: Option<Usage>,
+    usage: Option<ConnectionMemory>,
 }
 
-impl Socket {
-    pub(crate) fn new(stream: Box<dyn Stream>, usage: Option<Usage>) -> Self {
+impl BufferedSocket {
+    pub(crate) fn new(stream: Box<dyn Stream>, usage: Option<ConnectionMemory>) -> Self {
         let (parser, input, output) = Default::default();
         Self {
             stream,
@@ -202,11 +202,11 @@ impl Socket {
         self.usage.as_mut().map_or(Ok(()), |it| it.record(buffers, waker))
     }
 
-    fn measure(&mut self) -> Buffers {
+    fn measure(&mut self) -> BufferSizes {
         let unsent_bytes = self.unsent_bytes();
         self.reserved_bytes = self.reserved_bytes.min(unsent_bytes);
         let input_bytes = self.input.capacity() + self.ahead.len() + self.partial_bytes;
-        Buffers {
+        BufferSizes {
             bytes: input_bytes + self.queued_bytes + unsent_bytes,
             unpaced_bytes: unsent_bytes - self.reserved_bytes,
         }
@@ -248,7 +248,7 @@ mod tests {
     #[tokio::test]
     async fn the_end_is_noticed_behind_calls_that_are_kept() {
         let (mut client, stream) = duplex(READ_BYTES);
-        let mut socket = Socket::new(Box::new(stream), None);
+        let mut socket = BufferedSocket::new(Box::new(stream), None);
         client.write_all(b"PING\r\n").await.unwrap();
         assert!(socket.await_end().now_or_never().is_none());
         drop(client);
@@ -260,7 +260,7 @@ mod tests {
     #[tokio::test]
     async fn replies_are_held_back_unless_the_client_keeps_sending() {
         let (mut client, stream) = duplex(AHEAD_BYTES_MAX);
-        let mut socket = Socket::new(Box::new(stream), None);
+        let mut socket = BufferedSocket::new(Box::new(stream), None);
         socket.output = vec![0; 2 * AHEAD_BYTES_MAX];
         let calls = "GET ab\r\n".repeat(AHEAD_BYTES_MAX / 16);
         for is_held in [true, false] {

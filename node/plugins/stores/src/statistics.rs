@@ -16,11 +16,11 @@ use stores::stores::commands::info::Info;
 use stores::stores::commands::table::{self, COMMANDS};
 use tasks::Shared;
 
-use crate::connection::Connection;
+use crate::connection::RedisConnection;
 use crate::monitor::Monitors;
-use crate::part::Server;
+use crate::part::RedisServer;
 use crate::slowlog::{self, SlowLog, Words};
-use crate::work::Work;
+use crate::work::PendingUnit;
 
 /// Most error codes that are counted apart, and the longest of them in bytes. Scripts can make up any number.
 const ERROR_CODES_MAX: usize = 128;
@@ -31,9 +31,9 @@ const FRACTION_BITS: u32 = 20;
 
 /// What a node has seen of one store.
 #[derive(Default)]
-pub(crate) struct Statistics {
+pub(crate) struct StoreStatistics {
     /// In the order of the command table.
-    commands: Vec<Counters>,
+    commands: Vec<CommandCounters>,
     errors: Shared<BTreeMap<String, u64>>,
     pub(crate) connections: AtomicU64,
     /// Received and sent.
@@ -43,7 +43,7 @@ pub(crate) struct Statistics {
 }
 
 #[derive(Default)]
-struct Counters {
+struct CommandCounters {
     calls: AtomicU64,
     nanos: AtomicU64,
     rejected: AtomicU64,
@@ -51,29 +51,29 @@ struct Counters {
 }
 
 /// The client that calls come from.
-pub(crate) struct Origin {
-    pub(crate) statistics: Arc<Statistics>,
+pub(crate) struct CallOrigin {
+    pub(crate) statistics: Arc<StoreStatistics>,
     pub(crate) address: SocketAddr,
     pub(crate) name: Shared<String>,
 }
 
 /// What the statistics need to know of a unit when it has run.
 #[derive(Clone)]
-pub(crate) struct Trace {
-    origin: Arc<Origin>,
+pub(crate) struct UnitTrace {
+    origin: Arc<CallOrigin>,
     pub(crate) command: &'static Command,
     /// The words of a unit whose calls are in chunks.
     words: Option<Words>,
 }
 
-impl Statistics {
+impl StoreStatistics {
     /// Those of a store. When there are more than stores can exist, those without a connection are dropped.
-    pub(crate) fn of(server: &Server, store: Id) -> Arc<Self> {
+    pub(crate) fn of(server: &RedisServer, store: Id) -> Arc<Self> {
         server.statistics.with(|all| {
             if all.len() > STORES_MAX as usize {
                 all.retain(|_, it| Arc::strong_count(it) > 1);
             }
-            let commands = COMMANDS.iter().map(|_| Counters::default());
+            let commands = COMMANDS.iter().map(|_| CommandCounters::default());
             let new = || Arc::new(Self { commands: commands.collect(), ..Self::default() });
             Arc::clone(all.entry(store).or_insert_with(new))
         })
@@ -81,7 +81,7 @@ impl Statistics {
 
     /// `CONFIG RESETSTAT`
     pub(crate) fn reset(&self) {
-        let of_commands = self.commands.iter().flat_map(Counters::all);
+        let of_commands = self.commands.iter().flat_map(CommandCounters::all);
         for counter in of_commands.chain(&self.traffic_bytes).chain([&self.connections]) {
             counter.store(0, Relaxed);
         }
@@ -110,7 +110,7 @@ impl Statistics {
         info.add("Errorstats", errors);
     }
 
-    fn counters(&self, command: &'static Command) -> &Counters {
+    fn counters(&self, command: &'static Command) -> &CommandCounters {
         &self.commands[table::index_of(command)]
     }
 
@@ -130,7 +130,7 @@ impl Statistics {
     }
 }
 
-impl Counters {
+impl CommandCounters {
     fn all(&self) -> [&AtomicU64; 4] {
         [&self.calls, &self.nanos, &self.rejected, &self.failed]
     }
@@ -146,7 +146,7 @@ impl Counters {
     }
 }
 
-impl Origin {
+impl CallOrigin {
     /// Adds the time of a call, and logs it if it was slow.
     pub(crate) fn count_time(
         &self,
@@ -171,10 +171,10 @@ pub(crate) fn nanos_of_outcomes(steps: &[u64], took: Duration) -> impl Iterator<
     weights.map(move |weight| (step_nanos * weight) >> FRACTION_BITS)
 }
 
-impl Work {
+impl PendingUnit {
     /// Counts the time and the error of its first calls. A refused call has no outcome.
     pub(crate) fn record(&self, outcome: Option<&Outcome>, nanos: u128) {
-        let Trace { origin, command, words } = &self.trace;
+        let UnitTrace { origin, command, words } = &self.trace;
         let count = outcome.map_or(1, Outcome::count);
         let each = nanos / count as u128;
         for piece in self.unit.pieces().take(count) {
@@ -190,8 +190,8 @@ impl Work {
     }
 }
 
-impl Connection {
-    pub(crate) fn statistics(&self) -> &Statistics {
+impl RedisConnection {
+    pub(crate) fn statistics(&self) -> &StoreStatistics {
         &self.granted().origin.statistics
     }
 
@@ -205,11 +205,11 @@ impl Connection {
     }
 
     /// The trace for a unit of the call that was observed last.
-    pub(crate) fn trace(&self, calls: &[u8]) -> Trace {
+    pub(crate) fn trace(&self, calls: &[u8]) -> UnitTrace {
         let command = self.granted().command.expect("a call is observed before it is sent");
         let words =
             (calls.len() > INLINE_BYTES_MAX).then(|| slowlog::words_of_unit(command, calls));
-        Trace { origin: Arc::clone(&self.granted().origin), command, words }
+        UnitTrace { origin: Arc::clone(&self.granted().origin), command, words }
     }
 
     /// Counts an error that no partition has replied.

@@ -19,10 +19,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::clients::Client;
+use crate::clients::ClientListing;
 use crate::errors::{self, Error, TRY_AGAIN};
-use crate::observer::Observers;
-use crate::part::Server;
+use crate::observer::KeyspaceObservers;
+use crate::part::RedisServer;
 use crate::{hub, lane};
 
 /// Longest time until a command is answered, unless its partition is at work. redis-py sends it again after 5 seconds without a reply.
@@ -38,7 +38,7 @@ const REFRESH_PERIOD: Duration = Duration::from_millis(500);
 const TARGET: Target<'static> = Target { method: "POST", path: "/redis", handle: None };
 
 /// The way to the partitions of a store, for its connections and its tasks.
-pub(crate) struct Backend {
+pub(crate) struct StoreBackend {
     pub(crate) gateway: Arc<Gateway>,
     /// All clients of a store are one caller. Each has passed the rate limits with its own entry.
     pub(crate) pass: Pass,
@@ -56,15 +56,15 @@ pub(crate) struct Backend {
 pub(crate) struct OpenStore {
     pub(crate) name: StoreName,
     pub(crate) first: PartitionId,
-    pub(crate) backend: Arc<Backend>,
+    pub(crate) backend: Arc<StoreBackend>,
     /// One for each partition, and one more for the hub of a volatile store.
-    lanes: Vec<OnceLock<mpsc::UnboundedSender<lane::Order>>>,
-    hub: OnceLock<mpsc::UnboundedSender<hub::Order>>,
+    lanes: Vec<OnceLock<mpsc::UnboundedSender<lane::LaneRequest>>>,
+    hub: OnceLock<mpsc::UnboundedSender<hub::SubscriptionChange>>,
     /// Its connections, by their ids.
-    pub(crate) clients: Shared<BTreeMap<u64, Arc<Shared<Client>>>>,
+    pub(crate) clients: Shared<BTreeMap<u64, Arc<Shared<ClientListing>>>>,
     /// What `CONFIG SET` has said.
     pub(crate) config: Shared<BTreeMap<&'static str, String>>,
-    pub(crate) observers: Observers,
+    pub(crate) observers: KeyspaceObservers,
 }
 
 /// Lets a request of a client in. Without an access key, rules by `token` do not count it.
@@ -106,7 +106,7 @@ pub(crate) async fn run_until<T>(
 impl OpenStore {
     /// The shared state of a store that the catalog has just shown.
     pub(crate) async fn of(
-        server: &Server,
+        server: &RedisServer,
         name: StoreName,
         store: Store,
     ) -> Result<Arc<Self>, Error> {
@@ -121,7 +121,7 @@ impl OpenStore {
                 open.backend.learn(Some(store));
                 return open;
             }
-            let backend = Arc::new(Backend {
+            let backend = Arc::new(StoreBackend {
                 gateway,
                 pass,
                 store: watch::Sender::new(Some(store)),
@@ -141,7 +141,7 @@ impl OpenStore {
     }
 
     /// Gives an order to the lane of a partition. If the lane has panicked, the order is dropped with its reply.
-    pub(crate) fn order(&self, partition: PartitionId, order: lane::Order) {
+    pub(crate) fn order(&self, partition: PartitionId, order: lane::LaneRequest) {
         let index = if partition.is_volatile == self.first.is_volatile {
             partition.number
         } else {
@@ -157,7 +157,7 @@ impl OpenStore {
     }
 
     /// Gives an order to the hub.
-    pub(crate) fn order_hub(&self, order: hub::Order) {
+    pub(crate) fn order_hub(&self, order: hub::SubscriptionChange) {
         let hub = self.hub.get_or_init(|| {
             let (sender, orders) = mpsc::unbounded_channel();
             self.backend
@@ -212,7 +212,7 @@ pub(crate) fn find(
     }
 }
 
-impl Backend {
+impl StoreBackend {
     /// Takes an answer of the catalog, unless a later one is known.
     fn learn(&self, found: Option<Store>) {
         let revision = |it: &Option<Store>| it.as_ref().map_or(u64::MAX, |it| it.revision);

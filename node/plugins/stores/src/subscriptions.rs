@@ -10,11 +10,11 @@ use resp::{Protocol, Reply};
 use stores::stores::api::{Audience, Binary, TOPIC_BYTES_MAX, Topic};
 use tokio::sync::mpsc;
 
-use crate::connection::Connection;
-use crate::errors::{Error, Failure};
-use crate::hub::{Inbox, Message, Order, Push};
+use crate::connection::RedisConnection;
+use crate::errors::{Error, RedisCallError};
+use crate::hub::{Inbox, Message, SubscriberPush, SubscriptionChange};
 use crate::observer;
-use crate::routing::Place;
+use crate::routing::KeyPlacement;
 use crate::socket::OUTPUT_BYTES_MAX;
 use crate::store::OpenStore;
 
@@ -35,17 +35,17 @@ pub(crate) struct Subscriber {
     /// Its confirmed channels and patterns, and its shard channels, which are counted apart.
     topics: [BTreeSet<Topic>; 2],
     pattern_count: usize,
-    unconfirmed: VecDeque<Unconfirmed>,
+    unconfirmed: VecDeque<PendingSubscribe>,
     /// Counts their topics and calls, until all are confirmed.
     unconfirmed_count: usize,
     pub(crate) sender: Inbox,
-    pub(crate) inbox: mpsc::UnboundedReceiver<Push>,
+    pub(crate) inbox: mpsc::UnboundedReceiver<SubscriberPush>,
     /// Keeps the keys of a volatile store expiring on time.
     sweeper: Option<Arc<()>>,
 }
 
 /// A call that awaits the hub.
-struct Unconfirmed {
+struct PendingSubscribe {
     command: &'static str,
     /// Those that it names.
     topics: Vec<Topic>,
@@ -97,7 +97,7 @@ fn of_kind<'a>(command: &str, topics: impl Iterator<Item = &'a Topic>) -> Vec<To
     topics.filter(|it| std::mem::discriminant(*it) == kind).cloned().collect()
 }
 
-impl Connection {
+impl RedisConnection {
     pub(crate) fn is_subscribed(&self) -> bool {
         self.subscriber.topics.iter().any(|it| !it.is_empty())
     }
@@ -117,7 +117,7 @@ impl Connection {
         let subscriber = std::mem::take(&mut self.subscriber);
         let topics: Vec<_> = subscriber.possible_topics().cloned().collect();
         if !topics.is_empty() {
-            store.order_hub(Order {
+            store.order_hub(SubscriptionChange {
                 client: self.id,
                 inbox: subscriber.sender,
                 topics,
@@ -131,7 +131,7 @@ impl Connection {
         &mut self,
         command: &'static str,
         names: &[&[u8]],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RedisCallError> {
         self.settle().await?;
         let (store, is_adding) = (Arc::clone(self.store()), !command.contains("unsub"));
         let held = |it: &Subscriber| it.topics[0].len() + it.topics[1].len() + it.unconfirmed_count;
@@ -147,7 +147,7 @@ impl Connection {
             return Err(format!("ERR a connection has at most {TOPICS_MAX} subscriptions").into());
         }
         if command == "ssubscribe" {
-            Place::default().add(store.first, || names.to_vec())?;
+            KeyPlacement::default().add(store.first, || names.to_vec())?;
         }
 
         let subscriber = &mut self.subscriber;
@@ -161,8 +161,12 @@ impl Connection {
             given.clone()
         };
         subscriber.unconfirmed_count += 1 + topics.len();
-        subscriber.unconfirmed.push_back(Unconfirmed { command, topics: given, pings: Vec::new() });
-        store.order_hub(Order {
+        subscriber.unconfirmed.push_back(PendingSubscribe {
+            command,
+            topics: given,
+            pings: Vec::new(),
+        });
+        store.order_hub(SubscriptionChange {
             client: self.id,
             inbox: subscriber.sender.clone(),
             topics,
@@ -192,9 +196,9 @@ impl Connection {
     }
 
     /// Passes messages on until the hub has carried out all orders of the connection.
-    pub(crate) async fn await_hub(&mut self) -> Result<(), Failure> {
+    pub(crate) async fn await_hub(&mut self) -> Result<(), RedisCallError> {
         while !self.subscriber.unconfirmed.is_empty() {
-            let push = self.subscriber.inbox.recv().await.ok_or(Failure::Closed)?;
+            let push = self.subscriber.inbox.recv().await.ok_or(RedisCallError::Closed)?;
             self.push(push)?;
         }
         Ok(())
@@ -202,7 +206,7 @@ impl Connection {
 
     /// Answers the first unconfirmed call.
     fn confirm(&mut self, done: Result<(), Error>) {
-        let Unconfirmed { command, mut topics, pings } =
+        let PendingSubscribe { command, mut topics, pings } =
             self.subscriber.unconfirmed.pop_front().expect("the hub confirms each order once");
         if self.subscriber.unconfirmed.is_empty() {
             self.subscriber.unconfirmed_count = 0;
@@ -239,7 +243,7 @@ impl Connection {
     }
 
     /// Sends the pushes that wait, as far as they fill one more write. No reply may be owed.
-    pub(crate) fn push_waiting(&mut self) -> Result<(), Failure> {
+    pub(crate) fn push_waiting(&mut self) -> Result<(), RedisCallError> {
         let enough = self.socket.unsent_bytes() + WRITE_BYTES;
         while self.socket.unsent_bytes() < enough
             && let Ok(push) = self.subscriber.inbox.try_recv()
@@ -249,19 +253,19 @@ impl Connection {
         Ok(())
     }
 
-    pub(crate) fn push(&mut self, push: Push) -> Result<(), Failure> {
+    pub(crate) fn push(&mut self, push: SubscriberPush) -> Result<(), RedisCallError> {
         // A client that only tracks keys may be reading a long reply.
         let replies = if self.is_subscribed() { 0 } else { OUTPUT_BYTES_MAX };
         if self.socket.unsent_bytes() > UNSENT_BYTES_MAX + replies {
             tracing::info!(from = %self.from, "closing a client that does not read its messages");
-            return Err(Failure::Closed);
+            return Err(RedisCallError::Closed);
         }
         match push {
-            Push::Message(message, pattern) => self.send_message(&message, pattern),
-            Push::Done(done) => self.confirm(done),
-            Push::Invalidate(keys) => self.invalidate(keys),
-            Push::Redirected(keys) => self.send_invalidation(keys),
-            Push::Lost => return Err(Failure::Closed),
+            SubscriberPush::Message(message, pattern) => self.send_message(&message, pattern),
+            SubscriberPush::Done(done) => self.confirm(done),
+            SubscriberPush::Invalidate(keys) => self.invalidate(keys),
+            SubscriberPush::Redirected(keys) => self.send_invalidation(keys),
+            SubscriberPush::Lost => return Err(RedisCallError::Closed),
         }
         Ok(())
     }

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use entity::{Data, Problem, Release, data};
 use gateway::action::Nothing;
 
-use crate::connection::Connection;
-use crate::part::Server;
+use crate::connection::RedisConnection;
+use crate::part::RedisServer;
 
 const SERVICE: &str = "redis.port";
 const CLUSTER_SERVICE: &str = "redis.cluster-port";
@@ -55,7 +55,7 @@ pub(crate) fn split(address: &str) -> Option<(&str, u16)> {
 }
 
 /// Answers other nodes.
-pub(crate) async fn report(server: Arc<Server>) {
+pub(crate) async fn report(server: Arc<RedisServer>) {
     let client = &server.gateway.client;
     let answer = |_| {
         let report = Report {
@@ -68,7 +68,7 @@ pub(crate) async fn report(server: Arc<Server>) {
 }
 
 /// The reports of all nodes by their numbers. One that listens on all addresses is reached at the host that nodes use.
-pub(crate) async fn reports(server: &Server) -> Vec<(u32, Report)> {
+pub(crate) async fn reports(server: &RedisServer) -> Vec<(u32, Report)> {
     let client = &server.gateway.client;
     let (reports, roster) =
         (client.node().rpc().gather::<Report>(SERVICE).await, client.router().roster());
@@ -85,7 +85,7 @@ pub(crate) async fn reports(server: &Server) -> Vec<(u32, Report)> {
 }
 
 pub(crate) async fn list_ports(
-    server: Arc<Server>,
+    server: Arc<RedisServer>,
     _: String,
     _: Nothing,
 ) -> Result<StorePorts, Problem> {
@@ -97,7 +97,7 @@ pub(crate) async fn list_ports(
 }
 
 /// The cluster ports of the nodes that have one and answer.
-pub(crate) async fn cluster_ports(server: &Server) -> BTreeMap<u32, ClusterPort> {
+pub(crate) async fn cluster_ports(server: &RedisServer) -> BTreeMap<u32, ClusterPort> {
     if server.cluster_port.get().is_none() {
         return BTreeMap::new();
     }
@@ -106,12 +106,12 @@ pub(crate) async fn cluster_ports(server: &Server) -> BTreeMap<u32, ClusterPort>
 }
 
 /// Tells other nodes the cluster port.
-pub(crate) async fn report_cluster_port(server: Arc<Server>, port: ClusterPort) {
+pub(crate) async fn report_cluster_port(server: Arc<RedisServer>, port: ClusterPort) {
     let answer = |_| std::future::ready(port.encoded(Release::NEWEST).to_vec());
     server.gateway.client.node().rpc().serve(CLUSTER_SERVICE, answer).await;
 }
 
-impl Connection {
+impl RedisConnection {
     /// Whether the client gets lists of keys, counts of subscribers and keyspace notifications from another primary.
     pub(crate) fn is_on_cluster_port(&self) -> bool {
         self.store().first.count > 1 && self.server.cluster_port.get() == Some(&self.to.port())

@@ -17,9 +17,9 @@ use tasks::Shared;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::hub::{Inbox, Push};
+use crate::hub::{Inbox, SubscriberPush};
 use crate::observer::SWEEP_PERIOD;
-use crate::store::{Backend, DEADLINE, OpenStore, address_of};
+use crate::store::{DEADLINE, OpenStore, StoreBackend, address_of};
 
 /// Most bytes of the keys that a tracker remembers. Above it, keys are invalidated to make room.
 const TRACKED_BYTES_MAX: usize = 64 << 20;
@@ -34,16 +34,16 @@ const KEY_BYTES: usize = 80;
 const CATCH_UP_MAX: Duration = Duration::from_millis(900);
 
 /// The tracker of a store. Its tasks end with it.
-pub(crate) struct Tracker {
-    pub(crate) caches: Arc<Shared<Caches>>,
+pub(crate) struct InvalidationTracker {
+    pub(crate) caches: Arc<Shared<ClientCaches>>,
     /// For each partition, the last invalidation that was delivered. None while it is not followed.
     positions: Vec<watch::Receiver<Option<u64>>>,
 }
 
 /// The caches of the clients, by their ids.
 #[derive(Default)]
-pub(crate) struct Caches {
-    clients: BTreeMap<u64, Cache>,
+pub(crate) struct ClientCaches {
+    clients: BTreeMap<u64, ClientCache>,
     /// Each key that was read, with its reader.
     reads: BTreeSet<(Binary, u64)>,
     bytes: usize,
@@ -53,21 +53,21 @@ pub(crate) struct Caches {
     evicted: (Binary, u64),
 }
 
-struct Cache {
+struct ClientCache {
     inbox: Inbox,
     /// It hears of all keys with one of these, whether it has read them or not.
     prefixes: Vec<Vec<u8>>,
 }
 
 /// The task that follows one partition.
-struct Feed {
-    backend: Arc<Backend>,
+struct InvalidationFeed {
+    backend: Arc<StoreBackend>,
     partition: PartitionId,
-    caches: Arc<Shared<Caches>>,
+    caches: Arc<Shared<ClientCaches>>,
     position: watch::Sender<Option<u64>>,
 }
 
-impl Tracker {
+impl InvalidationTracker {
     /// The tracker of a store, once it follows all partitions. None if that takes too long.
     pub(crate) async fn of(store: &OpenStore) -> Option<Arc<Self>> {
         let tracker = store.observers.tracker.with(|known| {
@@ -91,28 +91,29 @@ impl Tracker {
         for partition in store.first.siblings() {
             let (position, receiver) = watch::channel(None);
             let (backend, caches) = (Arc::clone(&store.backend), Arc::clone(&tracker.caches));
-            store
-                .backend
-                .spawn("redis.trackers", Feed { backend, partition, caches, position }.run());
+            store.backend.spawn(
+                "redis.trackers",
+                InvalidationFeed { backend, partition, caches, position }.run(),
+            );
             tracker.positions.push(receiver);
         }
         tracker
     }
 
     /// Delivers what a partition has invalidated so far, so that a client does not find in its cache what it has overwritten.
-    pub(crate) async fn catch_up(&self, backend: &Backend, partition: PartitionId) {
+    pub(crate) async fn catch_up(&self, backend: &StoreBackend, partition: PartitionId) {
         let mut position = self.positions[usize::from(partition.number)].clone();
         let delivered = async move {
             let last = backend.read_observers(partition).await.ok()?.tracking?.last;
             position.wait_for(|it| it.is_none_or(|it| it >= last)).await.ok().and_then(|it| *it)
         };
         if !matches!(timeout(CATCH_UP_MAX, delivered).await, Ok(Some(_))) {
-            self.caches.with(Caches::invalidate_all);
+            self.caches.with(ClientCaches::invalidate_all);
         }
     }
 }
 
-impl Feed {
+impl InvalidationFeed {
     async fn run(self) {
         loop {
             tokio::select! {
@@ -121,7 +122,7 @@ impl Feed {
                 _ = self.follow() => {}
             }
             self.position.send_replace(None);
-            self.caches.with(Caches::invalidate_all);
+            self.caches.with(ClientCaches::invalidate_all);
             sleep(SWEEP_PERIOD).await;
         }
     }
@@ -132,7 +133,7 @@ impl Feed {
         let Event::Begin(_) = timeout(DEADLINE, events.recv()).await.ok()?? else { return None };
         let lease = self.renew().await?;
         // Clients have gone on reading while the partition was not followed.
-        self.caches.with(Caches::invalidate_all);
+        self.caches.with(ClientCaches::invalidate_all);
         self.position.send_replace(Some(lease.last));
         tokio::select! {
             biased;
@@ -175,7 +176,7 @@ impl Feed {
     }
 }
 
-impl Caches {
+impl ClientCaches {
     pub(crate) fn report(&self, info: &mut Info) {
         let mut keys: Vec<_> = self.reads.iter().map(|it| &it.0).collect();
         keys.dedup();
@@ -201,7 +202,7 @@ impl Caches {
 
     /// Adds a client, or changes its prefixes.
     pub(crate) fn join(&mut self, client: u64, inbox: Inbox, prefixes: Vec<Vec<u8>>) {
-        self.clients.insert(client, Cache { inbox, prefixes });
+        self.clients.insert(client, ClientCache { inbox, prefixes });
     }
 
     /// Removes a client. Its reads go when their keys change, when room is needed, or with the last client.
@@ -272,10 +273,10 @@ impl Caches {
     }
 }
 
-impl Cache {
+impl ClientCache {
     /// A connection that has ended needs no invalidation.
     fn send(&self, keys: Option<Vec<Binary>>) {
-        drop(self.inbox.send(Push::Invalidate(keys)));
+        drop(self.inbox.send(SubscriberPush::Invalidate(keys)));
     }
 }
 
@@ -285,13 +286,16 @@ mod tests {
 
     #[test]
     fn keys_that_make_room_are_invalidated() {
-        let (mut caches, (inbox, mut pushes)) = (Caches::default(), mpsc::unbounded_channel());
+        let (mut caches, (inbox, mut pushes)) =
+            (ClientCaches::default(), mpsc::unbounded_channel());
         let key = |byte: u8| Binary(vec![byte; TRACKED_BYTES_MAX / 3]);
         caches.join(1, inbox, Vec::new());
         caches.remember(1, [1, 2, 2].map(key).into());
         assert!(pushes.is_empty());
         caches.remember(1, vec![key(3)]);
-        assert!(matches!(pushes.try_recv(), Ok(Push::Invalidate(Some(it))) if it == [key(1)]));
+        assert!(
+            matches!(pushes.try_recv(), Ok(SubscriberPush::Invalidate(Some(it))) if it == [key(1)])
+        );
         assert!(pushes.is_empty());
     }
 }

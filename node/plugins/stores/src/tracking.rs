@@ -11,10 +11,10 @@ use resp::{Protocol, Reply};
 use stores::stores::api::{Binary, PartitionId, TOPIC_BYTES_MAX};
 use stores::stores::commands::dispatch::{BLOCKS, Command, WRITES, arity_error, shown};
 
-use crate::connection::Connection;
-use crate::errors::{Error, Failure, TRY_AGAIN};
-use crate::hub::{Inbox, Push};
-use crate::tracker::Tracker;
+use crate::connection::RedisConnection;
+use crate::errors::{Error, RedisCallError, TRY_AGAIN};
+use crate::hub::{Inbox, SubscriberPush};
+use crate::tracker::InvalidationTracker;
 
 /// The subcommands of `CLIENT` that are answered here.
 const SUBCOMMANDS: [&str; 4] = ["caching", "getredir", "tracking", "trackinginfo"];
@@ -25,10 +25,10 @@ const PREFIXES_MAX: usize = 1_000;
 const SYNTAX: &str = "ERR syntax error";
 
 /// What a connection has while it tracks keys.
-pub(crate) struct Tracking {
+pub(crate) struct ClientTracking {
     client: u64,
-    tracker: Arc<Tracker>,
-    options: Options,
+    tracker: Arc<InvalidationTracker>,
+    options: TrackingOptions,
     /// Whether `CLIENT CACHING` has reversed the default for the next command or transaction.
     is_excepted: bool,
     /// The keys that the open transaction or the blocked call reads.
@@ -36,8 +36,8 @@ pub(crate) struct Tracking {
 }
 
 #[derive(Default)]
-struct Options {
-    mode: Mode,
+struct TrackingOptions {
+    mode: TrackingMode,
     is_noloop: bool,
     prefixes: Vec<Vec<u8>>,
     /// The connection that gets the invalidations instead.
@@ -46,7 +46,7 @@ struct Options {
 
 /// Which keys are tracked.
 #[derive(Clone, Copy, Default, Eq, PartialEq)]
-enum Mode {
+enum TrackingMode {
     #[default]
     Reads,
     OptIn,
@@ -54,7 +54,7 @@ enum Mode {
     Broadcast,
 }
 
-impl Drop for Tracking {
+impl Drop for ClientTracking {
     fn drop(&mut self) {
         self.tracker.caches.with(|it| it.leave(self.client));
     }
@@ -65,9 +65,9 @@ pub(crate) fn is_subcommand(word: &[u8]) -> bool {
     SUBCOMMANDS.iter().any(|it| word.eq_ignore_ascii_case(it.as_bytes()))
 }
 
-impl Connection {
+impl RedisConnection {
     /// `CLIENT TRACKING`, `CACHING`, `GETREDIR` and `TRACKINGINFO`.
-    pub(crate) async fn run_tracking(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
+    pub(crate) async fn run_tracking(&mut self, words: &[&[u8]]) -> Result<Reply, RedisCallError> {
         let redirect: Reply = match &self.tracking {
             Some(it) => it.options.redirect.as_ref().map_or(0, |it| it.0).into(),
             None => Reply::Integer(-1),
@@ -85,7 +85,8 @@ impl Connection {
             ("caching", [answer]) => self.except(answer)?,
             ("getredir", []) => return Ok(redirect),
             ("trackinginfo", []) => {
-                let flags = self.tracking.as_ref().map_or(vec!["off".into()], Tracking::flags);
+                let flags =
+                    self.tracking.as_ref().map_or(vec!["off".into()], ClientTracking::flags);
                 let prefixes = self.tracking.iter().flat_map(|it| &it.options.prefixes);
                 return Ok(Reply::fields([
                     ("flags", Reply::Set(flags)),
@@ -98,13 +99,13 @@ impl Connection {
         Ok(Reply::ok())
     }
 
-    fn tracking_options(&self, words: &[&[u8]]) -> Result<Options, Error> {
-        let (mut options, mut words) = (Options::default(), words.iter());
+    fn tracking_options(&self, words: &[&[u8]]) -> Result<TrackingOptions, Error> {
+        let (mut options, mut words) = (TrackingOptions::default(), words.iter());
         while let Some(word) = words.next() {
             match &*word.to_ascii_lowercase() {
-                b"bcast" => options.choose(Mode::Broadcast)?,
-                b"optin" => options.choose(Mode::OptIn)?,
-                b"optout" => options.choose(Mode::OptOut)?,
+                b"bcast" => options.choose(TrackingMode::Broadcast)?,
+                b"optin" => options.choose(TrackingMode::OptIn)?,
+                b"optout" => options.choose(TrackingMode::OptOut)?,
                 b"noloop" => options.is_noloop = true,
                 b"prefix" => options.prefixes.push(words.next().ok_or(SYNTAX)?.to_vec()),
                 b"redirect" if options.redirect.is_some() => {
@@ -125,18 +126,23 @@ impl Connection {
         Ok(options)
     }
 
-    async fn start_tracking(&mut self, mut options: Options) -> Result<(), Error> {
+    async fn start_tracking(&mut self, mut options: TrackingOptions) -> Result<(), Error> {
         let (store, client) = (Arc::clone(self.store()), self.id);
         options.follow(self.tracking.as_ref().map(|it| &it.options))?;
-        let tracker = Tracker::of(&store).await.ok_or(TRY_AGAIN)?;
+        let tracker = InvalidationTracker::of(&store).await.ok_or(TRY_AGAIN)?;
 
         let (inbox, prefixes) = (self.subscriber.sender.clone(), options.prefixes.clone());
         tracker.caches.with(|it| it.join(client, inbox, prefixes));
         if let Some(tracking) = &mut self.tracking {
             tracking.options = options;
         } else {
-            self.tracking =
-                Some(Tracking { client, tracker, options, is_excepted: false, queued: Vec::new() });
+            self.tracking = Some(ClientTracking {
+                client,
+                tracker,
+                options,
+                is_excepted: false,
+                queued: Vec::new(),
+            });
         }
         Ok(())
     }
@@ -146,8 +152,8 @@ impl Connection {
             "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled",
         )?;
         let (answer, mode, name) = match &*answer.to_ascii_lowercase() {
-            b"yes" => ("YES", Mode::OptIn, "OPTIN"),
-            b"no" => ("NO", Mode::OptOut, "OPTOUT"),
+            b"yes" => ("YES", TrackingMode::OptIn, "OPTIN"),
+            b"no" => ("NO", TrackingMode::OptOut, "OPTOUT"),
             _ => return Err(SYNTAX.into()),
         };
         if tracking.options.mode != mode {
@@ -163,10 +169,10 @@ impl Connection {
     pub(crate) fn track(&mut self, command: &Command, words: &[&[u8]]) {
         let Some(tracking) = &mut self.tracking else { return };
         let is_tracked = match tracking.options.mode {
-            Mode::Reads => true,
-            Mode::OptIn => tracking.is_excepted,
-            Mode::OptOut => !tracking.is_excepted,
-            Mode::Broadcast => false,
+            TrackingMode::Reads => true,
+            TrackingMode::OptIn => tracking.is_excepted,
+            TrackingMode::OptOut => !tracking.is_excepted,
+            TrackingMode::Broadcast => false,
         };
         if is_tracked && command.is_stored() && !command.has(WRITES) {
             tracking
@@ -221,7 +227,7 @@ impl Connection {
         let is_resp3 = self.protocol == Protocol::Resp3;
         match tracking.options.redirect.clone() {
             Some((id, inbox)) => {
-                let is_broken = inbox.send(Push::Redirected(keys)).is_err();
+                let is_broken = inbox.send(SubscriberPush::Redirected(keys)).is_err();
                 if is_broken && is_resp3 {
                     self.send_push(vec!["tracking-redir-broken".into(), id.into()]);
                 }
@@ -242,16 +248,16 @@ impl Connection {
     }
 }
 
-impl Tracking {
+impl ClientTracking {
     fn flags(&self) -> Vec<Reply> {
-        let Options { mode, is_noloop, ref redirect, .. } = self.options;
+        let TrackingOptions { mode, is_noloop, ref redirect, .. } = self.options;
         let flags = [
             ("on", true),
-            ("bcast", mode == Mode::Broadcast),
-            ("optin", mode == Mode::OptIn),
-            ("caching-yes", mode == Mode::OptIn && self.is_excepted),
-            ("optout", mode == Mode::OptOut),
-            ("caching-no", mode == Mode::OptOut && self.is_excepted),
+            ("bcast", mode == TrackingMode::Broadcast),
+            ("optin", mode == TrackingMode::OptIn),
+            ("caching-yes", mode == TrackingMode::OptIn && self.is_excepted),
+            ("optout", mode == TrackingMode::OptOut),
+            ("caching-no", mode == TrackingMode::OptOut && self.is_excepted),
             ("noloop", is_noloop),
             ("broken_redirect", redirect.as_ref().is_some_and(|it| it.1.is_closed())),
         ];
@@ -259,11 +265,11 @@ impl Tracking {
     }
 }
 
-impl Options {
-    fn choose(&mut self, mode: Mode) -> Result<(), Error> {
+impl TrackingOptions {
+    fn choose(&mut self, mode: TrackingMode) -> Result<(), Error> {
         match std::mem::replace(&mut self.mode, mode) {
-            old if old == Mode::Reads || old == mode => Ok(()),
-            old if old == Mode::Broadcast || mode == Mode::Broadcast => {
+            old if old == TrackingMode::Reads || old == mode => Ok(()),
+            old if old == TrackingMode::Broadcast || mode == TrackingMode::Broadcast => {
                 Err("ERR OPTIN and OPTOUT are not compatible with BCAST".into())
             }
             _ => Err("ERR You can't specify both OPTIN mode and OPTOUT mode".into()),
@@ -272,12 +278,12 @@ impl Options {
 
     /// Checks the options against those that the connection has, and adds their prefixes.
     fn follow(&mut self, old: Option<&Self>) -> Result<(), Error> {
-        if self.mode != Mode::Broadcast && !self.prefixes.is_empty() {
+        if self.mode != TrackingMode::Broadcast && !self.prefixes.is_empty() {
             return Err("ERR PREFIX option requires BCAST mode to be enabled".into());
         }
         let modes = [self.mode, old.map_or(self.mode, |it| it.mode)];
-        let is_broadcast = modes.contains(&Mode::Broadcast);
-        if modes[0] != modes[1] && (is_broadcast || !modes.contains(&Mode::Reads)) {
+        let is_broadcast = modes.contains(&TrackingMode::Broadcast);
+        if modes[0] != modes[1] && (is_broadcast || !modes.contains(&TrackingMode::Reads)) {
             let what = if is_broadcast { "BCAST mode on/off" } else { "OPTIN/OPTOUT mode" };
             return Err(format!(
                 "ERR You can't switch {what} before disabling tracking for this client, and then re-enabling it with a different mode."

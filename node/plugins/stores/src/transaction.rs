@@ -8,9 +8,9 @@ use resp::request::{CALL_BYTES_MAX, Call};
 use stores::stores::api::{Blob, Limit, Mode, Outcome, WATCHED_MAX};
 use stores::stores::commands::dispatch::{ALL_PARTITIONS, Command, database};
 
-use crate::connection::Connection;
-use crate::errors::{self, Failure, OUTCOME_UNKNOWN};
-use crate::routing::{Place, is_own};
+use crate::connection::RedisConnection;
+use crate::errors::{self, OUTCOME_UNKNOWN, RedisCallError};
+use crate::routing::{KeyPlacement, is_own};
 
 /// Most deferred calls of a transaction. Bounds the replies that are held until all have run.
 const DEFERRED_MAX: usize = 100;
@@ -20,17 +20,17 @@ const DEFERRED_MAX: usize = 100;
 pub(crate) struct Transaction {
     calls: Vec<u8>,
     pub(crate) count: u32,
-    place: Place,
+    place: KeyPlacement,
     writes: bool,
     /// What its last `SELECT` chooses.
     database: Option<u8>,
     is_aborted: bool,
-    deferred: Vec<Deferred>,
+    deferred: Vec<DeferredCall>,
     deferred_bytes: usize,
 }
 
 /// A call such as `INFO`, which the connection answers when the transaction has committed.
-struct Deferred {
+struct DeferredCall {
     command: &'static Command,
     call: Call,
     /// Random bytes that the partition echoes where the reply belongs.
@@ -38,7 +38,7 @@ struct Deferred {
 }
 
 /// A watched key.
-pub(crate) struct Watch {
+pub(crate) struct WatchedKey {
     database: u8,
     key: Vec<u8>,
     stamp: u64,
@@ -54,13 +54,13 @@ impl Transaction {
     }
 }
 
-impl Connection {
+impl RedisConnection {
     /// Adds a call to the transaction.
     pub(crate) fn enqueue(
         &mut self,
         command: &'static Command,
         words: &[&[u8]],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RedisCallError> {
         let (first, is_own) = (self.store().first, is_own(command, words));
         if is_own && !is_deferrable(command, words)
             || command.has(ALL_PARTITIONS) && first.count > 1
@@ -79,7 +79,7 @@ impl Connection {
             }
             let marker = self.server.gateway.driver.ports.secret().to_vec();
             let own = std::mem::replace(&mut call, Call::of(&[&b"echo"[..], &marker[..]]));
-            transaction.deferred.push(Deferred { command, call: own, marker });
+            transaction.deferred.push(DeferredCall { command, call: own, marker });
             transaction.deferred_bytes +=
                 words.iter().map(|it| it.len() + size_of::<u32>()).sum::<usize>();
         } else {
@@ -106,7 +106,7 @@ impl Connection {
         Reply::ok()
     }
 
-    pub(crate) fn discard(&mut self) -> Result<Reply, Failure> {
+    pub(crate) fn discard(&mut self) -> Result<Reply, RedisCallError> {
         self.transaction.take().ok_or("ERR DISCARD without MULTI")?;
         Ok(self.unwatch())
     }
@@ -116,8 +116,8 @@ impl Connection {
         Reply::ok()
     }
 
-    pub(crate) async fn watch(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
-        let (first, keys, mut place) = (self.store().first, &words[1..], Place::default());
+    pub(crate) async fn watch(&mut self, words: &[&[u8]]) -> Result<Reply, RedisCallError> {
+        let (first, keys, mut place) = (self.store().first, &words[1..], KeyPlacement::default());
         if self.transaction.is_some() {
             return Ok(Reply::Error("ERR WATCH inside MULTI is not allowed".to_owned()));
         }
@@ -128,13 +128,16 @@ impl Connection {
         let (partition, call) = (place.partition(first), Call::of(words).into_bytes());
         let outcome = self.ask([partition], (&call, Mode::Single), false).await?.remove(0).1;
         let Outcome::Watched(stamps) = outcome else { return Err(OUTCOME_UNKNOWN.into()) };
-        let watch =
-            |(key, stamp): (&&[u8], _)| Watch { database: self.database, key: key.to_vec(), stamp };
+        let watch = |(key, stamp): (&&[u8], _)| WatchedKey {
+            database: self.database,
+            key: key.to_vec(),
+            stamp,
+        };
         self.watches.extend(keys.iter().zip(stamps).map(watch));
         Ok(Reply::ok())
     }
 
-    pub(crate) async fn exec(&mut self) -> Result<(), Failure> {
+    pub(crate) async fn exec(&mut self) -> Result<(), RedisCallError> {
         let Transaction { calls, mut place, writes, database, is_aborted, deferred, .. } =
             self.transaction.take().ok_or("ERR EXEC without MULTI")?;
         let (first, watches) = (self.store().first, std::mem::take(&mut self.watches));
@@ -142,7 +145,7 @@ impl Connection {
             return Err("EXECABORT Transaction discarded because of previous errors.".into());
         }
         place.add(first, || watches.iter().map(|it| &it.key[..]).collect())?;
-        let encode = |it: &Watch| {
+        let encode = |it: &WatchedKey| {
             Call::of(&[&[it.database][..], &it.key, &it.stamp.to_be_bytes()]).into_bytes()
         };
         let calls = [watches.iter().flat_map(encode).collect(), calls].concat();
@@ -169,19 +172,19 @@ impl Connection {
     /// Yields the reply of `EXEC` with those of the deferred calls in place of their markers.
     async fn run_deferred(
         &mut self,
-        deferred: Vec<Deferred>,
+        deferred: Vec<DeferredCall>,
         mut rest: &[u8],
-    ) -> Result<Vec<u8>, Failure> {
+    ) -> Result<Vec<u8>, RedisCallError> {
         let mut whole = Vec::new();
-        for Deferred { command, call, marker } in deferred {
+        for DeferredCall { command, call, marker } in deferred {
             let mut echo = Vec::new();
             Reply::Bulk(marker).write(self.protocol, &mut echo);
             let at = rest.windows(echo.len()).position(|it| it == echo).ok_or(OUTCOME_UNKNOWN)?;
             whole.extend_from_slice(&rest[..at]);
             rest = &rest[at + echo.len()..];
             let reply = match self.measured_reply(command, &call.words()).await {
-                Err(Failure::Refused(error)) => Reply::Error(error),
-                other @ (Ok(_) | Err(Failure::Closed)) => other?,
+                Err(RedisCallError::Refused(error)) => Reply::Error(error),
+                other @ (Ok(_) | Err(RedisCallError::Closed)) => other?,
             };
             reply.write(self.protocol, &mut whole);
         }

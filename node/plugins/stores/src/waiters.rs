@@ -6,10 +6,10 @@ use std::sync::Arc;
 use stores::stores::api::Signal;
 use tokio::time::Instant;
 
-use crate::lane::Job;
+use crate::lane::LaneJob;
 
 /// What a job has while its call is blocked, or tries again.
-pub(crate) struct Wait {
+pub(crate) struct BlockedCall {
     /// Its place in the order.
     pub(crate) number: u64,
     pub(crate) marks: Vec<u64>,
@@ -19,26 +19,27 @@ pub(crate) struct Wait {
 
 /// The jobs that wait for a signal.
 #[derive(Default)]
-pub(crate) struct Waiters {
-    parked: BTreeMap<u64, Job>,
+pub(crate) struct BlockedCalls {
+    parked: BTreeMap<u64, LaneJob>,
     by_mark: BTreeSet<(u64, u64)>,
     by_time: BTreeSet<(Instant, u64)>,
 }
 
-impl Waiters {
+impl BlockedCalls {
     pub(crate) fn is_empty(&self) -> bool {
         self.parked.is_empty()
     }
 
-    pub(crate) fn park(&mut self, job: Job) {
-        let Wait { number, marks, until, .. } = job.wait.as_ref().expect("only blocked jobs wait");
+    pub(crate) fn park(&mut self, job: LaneJob) {
+        let BlockedCall { number, marks, until, .. } =
+            job.wait.as_ref().expect("only blocked jobs wait");
         self.by_mark.extend(marks.iter().map(|it| (*it, *number)));
         self.by_time.extend(until.map(|it| (it, *number)));
         self.parked.insert(*number, job);
     }
 
     /// Takes out the jobs that signals are for, in their order.
-    pub(crate) fn wake(&mut self, signals: &[Signal]) -> Vec<Job> {
+    pub(crate) fn wake(&mut self, signals: &[Signal]) -> Vec<LaneJob> {
         let mut woken = BTreeMap::new();
         for Signal { mark, count } in signals {
             let marks = if *mark == Signal::ALL.mark {
@@ -60,7 +61,7 @@ impl Waiters {
     }
 
     /// Takes out a job whose timeout has passed.
-    pub(crate) fn take_timed_out(&mut self, now: Instant) -> Option<Job> {
+    pub(crate) fn take_timed_out(&mut self, now: Instant) -> Option<LaneJob> {
         self.take(self.by_time.first().filter(|it| it.0 <= now)?.1)
     }
 
@@ -72,9 +73,9 @@ impl Waiters {
         }
     }
 
-    fn take(&mut self, number: u64) -> Option<Job> {
+    fn take(&mut self, number: u64) -> Option<LaneJob> {
         let job = self.parked.remove(&number)?;
-        let Wait { marks, until, .. } = job.wait.as_ref()?;
+        let BlockedCall { marks, until, .. } = job.wait.as_ref()?;
         for mark in marks {
             self.by_mark.remove(&(*mark, number));
         }

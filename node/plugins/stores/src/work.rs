@@ -4,13 +4,13 @@
 use stores::stores::api::{Blob, Mode, Unit};
 
 use crate::errors::Error;
-use crate::statistics::Trace;
+use crate::statistics::UnitTrace;
 
 /// Most bytes of the calls that share a unit.
 const JOINED_BYTES_MAX: usize = 8_000;
 
 /// A unit that is to run.
-pub(crate) struct Work {
+pub(crate) struct PendingUnit {
     pub(crate) unit: Unit,
     /// Number of the replies that it owes.
     pub(crate) count: usize,
@@ -18,10 +18,10 @@ pub(crate) struct Work {
     pub(crate) writes: bool,
     /// Why it does not run. That is told when the units before it have.
     pub(crate) error: Option<Error>,
-    pub(crate) trace: Trace,
+    pub(crate) trace: UnitTrace,
 }
 
-impl Work {
+impl PendingUnit {
     /// Appends a call, and returns whether there was room for it.
     pub(crate) fn join(&mut self, call: &[u8]) -> bool {
         let has_room = self.unit.calls.bytes() + call.len() <= JOINED_BYTES_MAX;

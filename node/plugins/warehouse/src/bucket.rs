@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use blobs::{ObjectClient, Received};
+use blobs::{ObjectClient, StoredContent};
 use bytes::Bytes;
 use entity::Problem;
 use entity::digest::hex;
@@ -22,7 +22,7 @@ use tasks::Priority;
 use warehouse::warehouse::api::{BATCH_BUCKET, Day, WarehouseSettings, WarehouseView};
 
 use crate::parquet_io::{Cell, Row, Table};
-use crate::part::{Next, Running, failed, offload};
+use crate::part::{TaskSchedule, WarehouseNode, failed, offload};
 
 /// The memory that the rows of a file take when it is full, in bytes: about 150,000 small events.
 pub(crate) const FULL_BYTES: usize = 64 << 20;
@@ -36,8 +36,8 @@ const KEPT_SECONDS_MIN: u32 = 300;
 const KEPT_SECONDS_MAX: u32 = 3_600;
 
 /// A bucket of the owner.
-pub(crate) struct Bucket<'a> {
-    running: &'a Running,
+pub(crate) struct WarehouseBucket<'a> {
+    running: &'a WarehouseNode,
     objects: &'a ObjectClient,
     owner: StorageId,
     name: &'a str,
@@ -49,21 +49,21 @@ pub(crate) struct Bucket<'a> {
 
 /// A file of a day.
 #[derive(Clone)]
-pub(crate) struct File {
+pub(crate) struct DayFile {
     pub(crate) day: Day,
     pub(crate) object: ListedObject,
 }
 
 /// A folder that is removed when this is dropped.
-pub(crate) struct Scratch(pub(crate) PathBuf);
+pub(crate) struct WarehouseScratchDir(pub(crate) PathBuf);
 
-impl Running {
+impl WarehouseNode {
     /// The bucket with the tables.
-    pub(crate) fn bucket<'a>(&'a self, settings: &'a WarehouseSettings) -> Bucket<'a> {
+    pub(crate) fn bucket<'a>(&'a self, settings: &'a WarehouseSettings) -> WarehouseBucket<'a> {
         let (objects, owner) = (&self.objects, StorageId(settings.owner));
         let kept_seconds =
             (settings.load_seconds * KEPT_LOADS).clamp(KEPT_SECONDS_MIN, KEPT_SECONDS_MAX);
-        Bucket {
+        WarehouseBucket {
             running: self,
             objects,
             owner,
@@ -74,18 +74,18 @@ impl Running {
     }
 
     /// The bucket with the batches.
-    pub(crate) fn batches<'a>(&'a self, settings: &'a WarehouseSettings) -> Bucket<'a> {
-        Bucket { name: BATCH_BUCKET, ..self.bucket(settings) }
+    pub(crate) fn batches<'a>(&'a self, settings: &'a WarehouseSettings) -> WarehouseBucket<'a> {
+        WarehouseBucket { name: BATCH_BUCKET, ..self.bucket(settings) }
     }
 
-    pub(crate) fn scratch(&self) -> Result<Scratch, Problem> {
+    pub(crate) fn scratch(&self) -> Result<WarehouseScratchDir, Problem> {
         let folder = self.folder.join(self.objects.id().to_string());
         fs::create_dir_all(&folder).map_err(failed)?;
-        Ok(Scratch(folder))
+        Ok(WarehouseScratchDir(folder))
     }
 }
 
-impl Drop for Scratch {
+impl Drop for WarehouseScratchDir {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.0) {
             tracing::warn!(%error, folder = %self.0.display(), "scratch folder not removed");
@@ -93,7 +93,7 @@ impl Drop for Scratch {
     }
 }
 
-impl Bucket<'_> {
+impl WarehouseBucket<'_> {
     /// One page of objects. A bucket that does not exist has none.
     pub(crate) async fn page(
         &self,
@@ -117,12 +117,12 @@ impl Bucket<'_> {
     }
 
     /// All files whose keys begin so, by key.
-    pub(crate) async fn files(&self, prefix: &str) -> Result<Vec<File>, Problem> {
+    pub(crate) async fn files(&self, prefix: &str) -> Result<Vec<DayFile>, Problem> {
         let (mut files, mut after) = (Vec::new(), None);
         loop {
             let ObjectList { objects, next, .. } = self.page(prefix, after).await?;
             let dated =
-                |object: ListedObject| Some(File { day: Day::in_key(&object.key)?, object });
+                |object: ListedObject| Some(DayFile { day: Day::in_key(&object.key)?, object });
             // Keys become paths, and the owner can store any.
             let plain = objects.into_iter().filter(|it| !it.key.contains(".."));
             files.extend(plain.filter_map(dated));
@@ -171,7 +171,7 @@ impl Bucket<'_> {
     }
 
     /// Puts a file at a path of this node, and keeps a copy. It may be newer than it was listed.
-    pub(crate) async fn fetch(&self, file: &File, to: &Path) -> Result<(), Problem> {
+    pub(crate) async fn fetch(&self, file: &DayFile, to: &Path) -> Result<(), Problem> {
         let copies = self.running.folder.join(COPIES);
         if fs::hard_link(copies.join(&file.object.etag), to).is_ok() {
             return Ok(());
@@ -247,7 +247,7 @@ impl Bucket<'_> {
         condition: Condition,
     ) -> Result<PutObject, Problem> {
         let mut content = stream::iter([Ok(bytes)]);
-        let Received { body, .. } =
+        let StoredContent { body, .. } =
             self.objects.receive(self.owner, &mut content, &mut |_| {}).await?;
         let (place, (headers, metadata, tags, checksum)) = (self.place(key), Default::default());
         Ok(PutObject { place, body, etag, headers, metadata, tags, checksum, condition })
@@ -283,10 +283,13 @@ pub(crate) fn note<'a>(found: &'a FoundObject, name: &str) -> Option<&'a str> {
 }
 
 /// Removes this node's copies of files that were replaced or removed.
-pub(crate) async fn prune(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
+pub(crate) async fn prune(
+    running: Arc<WarehouseNode>,
+    view: WarehouseView,
+) -> Result<TaskSchedule, Problem> {
     let copies = running.folder.join(COPIES);
     if !copies.exists() {
-        return Ok(Next::Later);
+        return Ok(TaskSchedule::Later);
     }
     let mut kept = BTreeSet::new();
     if let Some(settings) = &view.settings {
@@ -299,7 +302,7 @@ pub(crate) async fn prune(running: Arc<Running>, view: WarehouseView) -> Result<
                 fs::remove_file(copy.path())?;
             }
         }
-        std::io::Result::Ok(Next::Later)
+        std::io::Result::Ok(TaskSchedule::Later)
     };
     offload(|| remove().map_err(failed)).await
 }

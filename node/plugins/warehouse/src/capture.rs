@@ -17,36 +17,36 @@ use gateway::problem::respond;
 use serde_json::json;
 use warehouse::warehouse::api::Day;
 
-use crate::event::Event;
-use crate::part::{FAILED, Running, failed, offload};
-use crate::payload::{BODY_BYTES_MAX, Format, PROBLEMS, Parsed, Payload};
+use crate::event::EventRow;
+use crate::part::{FAILED, WarehouseNode, failed, offload};
+use crate::payload::{BODY_BYTES_MAX, CaptureFormat, CaptureRequest, PROBLEMS, ParsedCapture};
 
 const KEY_INVALID: ProblemClass = ProblemClass { status: 401, code: "capture_key_invalid" };
 
 /// Name, paths and format of each route. Clients put a slash at the end of some.
-const ROUTES: [(&str, &[&str], Format); 19] = [
-    ("CapturePosthogEvents", &["/i/v1/analytics/events"], Format::PosthogV1),
-    ("CapturePosthogBatch", &["/batch", "/batch/"], Format::Posthog),
-    ("CapturePosthogPage", &["/e", "/e/"], Format::Posthog),
-    ("CapturePosthogEvent", &["/i/v0/e", "/i/v0/e/"], Format::Posthog),
-    ("CapturePosthogSingle", &["/capture", "/capture/"], Format::Posthog),
-    ("CaptureSegmentAlias", &["/v1/alias"], Format::Segment("alias")),
-    ("CaptureSegmentBrowserAlias", &["/v1/a"], Format::Segment("alias")),
-    ("CaptureSegmentBatch", &["/v1/batch"], Format::Segment("track")),
-    ("CaptureSegmentBrowserBatch", &["/v1/b"], Format::Segment("track")),
-    ("CaptureSegmentGroup", &["/v1/group"], Format::Segment("group")),
-    ("CaptureSegmentBrowserGroup", &["/v1/g"], Format::Segment("group")),
-    ("CaptureSegmentIdentify", &["/v1/identify"], Format::Segment("identify")),
-    ("CaptureSegmentBrowserIdentify", &["/v1/i"], Format::Segment("identify")),
-    ("CaptureSegmentPage", &["/v1/page"], Format::Segment("page")),
-    ("CaptureSegmentBrowserPage", &["/v1/p"], Format::Segment("page")),
-    ("CaptureSegmentScreen", &["/v1/screen"], Format::Segment("screen")),
-    ("CaptureSegmentBrowserScreen", &["/v1/s"], Format::Segment("screen")),
-    ("CaptureSegmentTrack", &["/v1/track"], Format::Segment("track")),
-    ("CaptureSegmentBrowserTrack", &["/v1/t"], Format::Segment("track")),
+const ROUTES: [(&str, &[&str], CaptureFormat); 19] = [
+    ("CapturePosthogEvents", &["/i/v1/analytics/events"], CaptureFormat::PosthogV1),
+    ("CapturePosthogBatch", &["/batch", "/batch/"], CaptureFormat::Posthog),
+    ("CapturePosthogPage", &["/e", "/e/"], CaptureFormat::Posthog),
+    ("CapturePosthogEvent", &["/i/v0/e", "/i/v0/e/"], CaptureFormat::Posthog),
+    ("CapturePosthogSingle", &["/capture", "/capture/"], CaptureFormat::Posthog),
+    ("CaptureSegmentAlias", &["/v1/alias"], CaptureFormat::Segment("alias")),
+    ("CaptureSegmentBrowserAlias", &["/v1/a"], CaptureFormat::Segment("alias")),
+    ("CaptureSegmentBatch", &["/v1/batch"], CaptureFormat::Segment("track")),
+    ("CaptureSegmentBrowserBatch", &["/v1/b"], CaptureFormat::Segment("track")),
+    ("CaptureSegmentGroup", &["/v1/group"], CaptureFormat::Segment("group")),
+    ("CaptureSegmentBrowserGroup", &["/v1/g"], CaptureFormat::Segment("group")),
+    ("CaptureSegmentIdentify", &["/v1/identify"], CaptureFormat::Segment("identify")),
+    ("CaptureSegmentBrowserIdentify", &["/v1/i"], CaptureFormat::Segment("identify")),
+    ("CaptureSegmentPage", &["/v1/page"], CaptureFormat::Segment("page")),
+    ("CaptureSegmentBrowserPage", &["/v1/p"], CaptureFormat::Segment("page")),
+    ("CaptureSegmentScreen", &["/v1/screen"], CaptureFormat::Segment("screen")),
+    ("CaptureSegmentBrowserScreen", &["/v1/s"], CaptureFormat::Segment("screen")),
+    ("CaptureSegmentTrack", &["/v1/track"], CaptureFormat::Segment("track")),
+    ("CaptureSegmentBrowserTrack", &["/v1/t"], CaptureFormat::Segment("track")),
 ];
 
-pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
+pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<WarehouseNode>) {
     node.public_scope(CAPTURE_SCOPE);
     for (name, paths, format) in ROUTES {
         node.permit(Permission::of(CAPTURE_SCOPE).unaudited(), &[name]);
@@ -72,7 +72,7 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
 }
 
 async fn serve(
-    route: Arc<(Arc<Running>, Format)>,
+    route: Arc<(Arc<WarehouseNode>, CaptureFormat)>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -101,8 +101,8 @@ pub(crate) async fn for_any_site(
 }
 
 async fn capture(
-    running: &Running,
-    format: Format,
+    running: &WarehouseNode,
+    format: CaptureFormat,
     request: &AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -115,9 +115,10 @@ async fn capture(
     let request_id = running.objects.id();
     let first_day = Day::of(request_id.time()).first_of(settings.kept_days);
     let query = request.head.uri.query().unwrap_or_default().to_owned();
-    let payload = Payload { format, headers: headers.clone(), query, body, request_id, first_day };
+    let payload =
+        CaptureRequest { format, headers: headers.clone(), query, body, request_id, first_day };
     let parser = running.parsers.acquire().await.map_err(failed)?;
-    let Parsed { key, mut rows, dropped } = offload(move || payload.parse()).await?;
+    let ParsedCapture { key, mut rows, dropped } = offload(move || payload.parse()).await?;
     drop(parser);
     match request.gateway.keys().verify(&key.unwrap_or_default()).await {
         Ok(key) if key.has_scope(CAPTURE_SCOPE) => {}
@@ -126,12 +127,12 @@ async fn capture(
     }
 
     // Most clients never read the answer, so the operator is told too.
-    let is_refused = rows.is_empty() && format != Format::PosthogV1;
+    let is_refused = rows.is_empty() && format != CaptureFormat::PosthogV1;
     if let Some((_, first)) = dropped.first() {
         running.dropped.inc_by(dropped.len() as u64);
         let about =
             json!({ "source": format.source(), "events": dropped.len(), "reason": first.detail });
-        rows.push(Event::of_node(request_id, 0, "capture.dropped", about.to_string()).into());
+        rows.push(EventRow::of_node(request_id, 0, "capture.dropped", about.to_string()).into());
     }
     // Clients try again after 503, also when the storage is full.
     running.intake.store(rows).await.map_err(|it| FAILED.because(it.detail))?;

@@ -13,8 +13,8 @@ use runtime::led::{self, Consumer};
 use serde_json::Value;
 use warehouse::warehouse::api::{NoteErased, WarehouseId, WarehouseView};
 
-use crate::event::{Event, OWN_IDS};
-use crate::part::{Next, Running};
+use crate::event::{EventRow, OWN_IDS};
+use crate::part::{TaskSchedule, WarehouseNode};
 
 /// Its name among the consumers of a shard.
 const CONSUMER: &str = "warehouse";
@@ -25,17 +25,24 @@ const PAGES_MAX: usize = 10;
 /// The fields whose texts are kept. Of all others only ids are, so a new event leaks no text.
 const TEXT_FIELDS: [&str; 5] = ["code", "kind", "missed", "standing", "state"];
 
-pub(crate) async fn consume(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
+pub(crate) async fn consume(
+    running: Arc<WarehouseNode>,
+    view: WarehouseView,
+) -> Result<TaskSchedule, Problem> {
     let (running, client, since) = (&*running, running.client(), view.settings.map(|_| Time(0)));
     let steps = led::shards(client).into_iter().map(|shard| {
         Consumer { client, shard, name: CONSUMER }
             .step(since, PAGES_MAX, move |it| store(running, shard, it))
     });
     let has_more = join_all(steps).await.into_iter().collect::<Result<Vec<_>, _>>()?;
-    Ok(if has_more.contains(&true) { Next::Now } else { Next::Later })
+    Ok(if has_more.contains(&true) { TaskSchedule::Now } else { TaskSchedule::Later })
 }
 
-async fn store(running: &Running, shard: ShardId, events: Vec<EventView>) -> Result<(), Problem> {
+async fn store(
+    running: &WarehouseNode,
+    shard: ShardId,
+    events: Vec<EventView>,
+) -> Result<(), Problem> {
     let now = running.client().now();
     let events: Vec<_> = events.into_iter().map(|it| event(shard, it, now)).collect();
     let closed = events.iter().filter(|it| it.name == AccountClosed::NAME);
@@ -47,12 +54,12 @@ async fn store(running: &Running, shard: ShardId, events: Vec<EventView>) -> Res
     running.intake.store(events.into_iter().map(Into::into).collect()).await
 }
 
-fn event(shard: ShardId, view: EventView, received_at: Time) -> Event {
+fn event(shard: ShardId, view: EventView, received_at: Time) -> EventRow {
     // The body of an event that this node does not know is no JSON; it is counted all the same.
     let mut body = serde_json::from_str(&view.body).unwrap_or(Value::Null);
     let is_kept = strip(&mut body);
     let user = USER_FIELDS.iter().find_map(|it| body[it].as_str());
-    Event {
+    EventRow {
         id: format!("{OWN_IDS}{}:{}", shard.0, view.offset.0),
         at: view.at,
         received_at,
@@ -60,7 +67,7 @@ fn event(shard: ShardId, view: EventView, received_at: Time) -> Event {
         name: view.name,
         user_id: user.map(str::to_owned),
         properties: if is_kept { body.to_string() } else { "{}".to_owned() },
-        ..Event::default()
+        ..EventRow::default()
     }
 }
 

@@ -8,15 +8,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use confine::{Limits, start_confined};
+use confine::{ProcessLimits, start_confined};
 use entity::Problem;
 use entity::digest::hex;
 use tokio::process::Child;
 use tokio::runtime::Handle;
 use warehouse::warehouse::api::Day;
 
-use crate::bucket::Bucket;
-use crate::engine::{DUCKDB_MISSING, Engine, Query, ROWS_MAX, all_tables, sql_failed, table};
+use crate::bucket::WarehouseBucket;
+use crate::engine::{DUCKDB_MISSING, Engine, ROWS_MAX, SqlQuery, all_tables, sql_failed, table};
 use crate::parquet_io::Table;
 use crate::part::failed;
 
@@ -34,9 +34,9 @@ const SYSTEM: [&str; 3] = ["/proc", "/sys/devices/system/cpu", "/sys/fs/cgroup"]
 
 pub(crate) async fn run(
     engine: &Engine,
-    bucket: &Bucket<'_>,
+    bucket: &WarehouseBucket<'_>,
     folder: &Path,
-    query: &Query<'_>,
+    query: &SqlQuery<'_>,
 ) -> Result<Table, Problem> {
     let program = program(engine)?;
     let place = |key: &str| {
@@ -91,7 +91,7 @@ fn program(engine: &Engine) -> Result<PathBuf, Problem> {
     })
 }
 
-fn script(engine: &Engine, query: &Query<'_>) -> String {
+fn script(engine: &Engine, query: &SqlQuery<'_>) -> String {
     let Engine { memory_mib, spill_mib, threads, .. } = engine;
     let zone = query.zone;
     let mut script = format!(
@@ -123,7 +123,7 @@ fn script(engine: &Engine, query: &Query<'_>) -> String {
 /// Starts the process, with the priority of the bucket. If the node dies, its limit of CPU time ends it.
 async fn start(
     engine: &Engine,
-    bucket: &Bucket<'_>,
+    bucket: &WarehouseBucket<'_>,
     program: &Path,
     folder: &Path,
 ) -> Result<Child, Problem> {
@@ -133,7 +133,7 @@ async fn start(
     fs::create_dir(&spill).map_err(failed)?;
     let own = [program.to_owned(), program.with_file_name("../lib"), folder.join("tables")];
     let readable = [own, SYSTEM.map(PathBuf::from)].concat();
-    let limits = Limits {
+    let limits = ProcessLimits {
         address_bytes: (u64::from(engine.memory_mib) << 21) + RESERVED_BYTES,
         cpu_seconds: Some(u64::from(engine.timeout_seconds) * u64::from(engine.threads) + 1),
     };

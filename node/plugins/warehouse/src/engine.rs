@@ -12,10 +12,10 @@ use serde::Deserialize;
 use tokio::process::Child;
 use warehouse::warehouse::api::Day;
 
-use crate::bucket::{Bucket, File};
+use crate::bucket::{DayFile, WarehouseBucket};
 use crate::event::COLUMNS;
 use crate::parquet_io::{Cell, ColumnType, Table};
-use crate::part::{Running, failed};
+use crate::part::{WarehouseNode, failed};
 use crate::snapshot::SNAPSHOTS;
 use crate::{duckdb, identity, spark};
 
@@ -92,21 +92,21 @@ impl Engine {
 }
 
 /// A query with its input.
-pub(crate) struct Query<'a> {
+pub(crate) struct SqlQuery<'a> {
     pub(crate) sql: &'a str,
     /// The files of [`tables`], of any days.
-    pub(crate) files: &'a [File],
+    pub(crate) files: &'a [DayFile],
     /// The days that it sees. The last one is that of the view `report`.
     pub(crate) days: RangeInclusive<Day>,
     /// Where the days of events begin.
     pub(crate) zone: &'a Zone,
 }
 
-impl Query<'_> {
+impl SqlQuery<'_> {
     /// The files that have rows of its days, and those with links.
-    pub(crate) fn inputs(&self) -> Vec<&File> {
+    pub(crate) fn inputs(&self) -> Vec<&DayFile> {
         let (first, last) = (*self.days.start(), *self.days.end());
-        let is_seen = |file: &&File| {
+        let is_seen = |file: &&DayFile| {
             let is_near = file.day.0 + 1 >= first.0 && file.day.0 <= last.0 + 1;
             file.has_links()
                 || is_near && file.days(self.zone).iter().any(|it| self.days.contains(it))
@@ -144,7 +144,7 @@ impl Query<'_> {
     }
 }
 
-impl File {
+impl DayFile {
     pub(crate) fn has_links(&self) -> bool {
         self.object.key.starts_with(identity::FOLDER)
     }
@@ -167,7 +167,10 @@ pub(crate) fn all_tables()
 }
 
 /// The files of the events, and of the other tables that the SQL needs.
-pub(crate) async fn tables(bucket: &Bucket<'_>, sql: &str) -> Result<Vec<File>, Problem> {
+pub(crate) async fn tables(
+    bucket: &WarehouseBucket<'_>,
+    sql: &str,
+) -> Result<Vec<DayFile>, Problem> {
     let (sql, mut files) = (sql.to_lowercase(), Vec::new());
     let has_persons = sql.contains("activity") || sql.contains("persons");
     let is_needed = |name: &str| {
@@ -189,12 +192,12 @@ pub(crate) fn sql_failed(why: &str) -> Problem {
     SQL_FAILED.because(format!("{:.1000}.", why.trim().trim_end_matches('.')))
 }
 
-impl Running {
+impl WarehouseNode {
     /// Returns one answer for each query. Spark is started once for all.
     pub(crate) async fn query(
         &self,
-        bucket: &Bucket<'_>,
-        queries: &[Query<'_>],
+        bucket: &WarehouseBucket<'_>,
+        queries: &[SqlQuery<'_>],
     ) -> Result<Vec<Table>, Problem> {
         if queries.iter().any(|it| it.sql.contains('\0')) {
             return Err(sql_failed("The SQL has a NUL"));

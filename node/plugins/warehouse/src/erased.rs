@@ -9,19 +9,19 @@ use tasks::Shared;
 use warehouse::warehouse::api::{ListErased, WarehouseId};
 
 use crate::parquet_io::Cell;
-use crate::part::Running;
+use crate::part::WarehouseNode;
 
 /// The first so many deleted accounts.
 #[derive(Clone, Default)]
-pub(crate) struct Erased {
+pub(crate) struct ErasedAccountCache {
     pub(crate) count: u64,
     /// Their ids as texts.
     users: BTreeSet<Vec<u8>>,
 }
 
-pub(crate) type ErasedCache = Shared<Arc<Erased>>;
+pub(crate) type ErasedCache = Shared<Arc<ErasedAccountCache>>;
 
-impl Erased {
+impl ErasedAccountCache {
     /// Whether this is the id of one of them. In another spelling it is a product's id, which can link to anybody.
     pub(crate) fn has(&self, id: &str) -> bool {
         self.users.contains(id.as_bytes())
@@ -59,9 +59,9 @@ impl Erased {
     }
 }
 
-impl Running {
+impl WarehouseNode {
     /// All accounts that are noted as deleted now.
-    pub(crate) async fn erased(&self) -> Result<Arc<Erased>, Problem> {
+    pub(crate) async fn erased(&self) -> Result<Arc<ErasedAccountCache>, Problem> {
         let mut known = self.erased.with(|it| Arc::clone(it));
         loop {
             let new = self.ask(&WarehouseId::ONLY, &ListErased { from: known.count }).await?.users;
@@ -69,7 +69,7 @@ impl Running {
                 self.erased.with(|it| *it = Arc::clone(&known));
                 return Ok(known);
             }
-            let Erased { count, users } = Arc::make_mut(&mut known);
+            let ErasedAccountCache { count, users } = Arc::make_mut(&mut known);
             *count += new.len() as u64;
             users.extend(new.into_iter().map(|it| it.to_string().into_bytes()));
         }

@@ -24,7 +24,7 @@ pub(crate) const OWN_IDS: &str = "roost:";
 
 /// An event. Its fields are the [`COLUMNS`].
 #[derive(Debug, Default)]
-pub(crate) struct Event {
+pub(crate) struct EventRow {
     pub(crate) id: String,
     pub(crate) at: Time,
     pub(crate) received_at: Time,
@@ -36,7 +36,7 @@ pub(crate) struct Event {
     pub(crate) context: Option<String>,
 }
 
-impl Event {
+impl EventRow {
     /// An event of this node, at the time of an id. Those that share the id have different numbers.
     pub(crate) fn of_node(id: Id, number: usize, name: &str, properties: String) -> Self {
         let (at, id, name) = (id.time(), format!("{OWN_IDS}{id}-{number}"), name.to_owned());
@@ -44,8 +44,8 @@ impl Event {
     }
 }
 
-impl From<Event> for Row {
-    fn from(it: Event) -> Self {
+impl From<EventRow> for Row {
+    fn from(it: EventRow) -> Self {
         vec![
             Cell::Text(it.id),
             milliseconds(it.at),

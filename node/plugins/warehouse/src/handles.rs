@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use entity::Problem;
 
-use crate::bucket::{Bucket, File};
-use crate::erased::Erased;
+use crate::bucket::{DayFile, WarehouseBucket};
+use crate::erased::ErasedAccountCache;
 use crate::loader::append;
 use crate::parquet_io::ColumnType::Text;
 use crate::parquet_io::{Cell, ColumnType, Table};
-use crate::part::Running;
+use crate::part::WarehouseNode;
 
 /// The name of the table. No query sees it.
 pub(crate) const TABLE: &str = "handles";
@@ -24,8 +24,8 @@ const SNAPSHOTS: &str = "accounts/";
 
 /// Adds the handles in the snapshots among some files.
 pub(crate) async fn remember(
-    running: &Running,
-    bucket: &Bucket<'_>,
+    running: &WarehouseNode,
+    bucket: &WarehouseBucket<'_>,
     keys: &[String],
 ) -> Result<(), Problem> {
     for key in keys.iter().filter(|it| it.starts_with(SNAPSHOTS)) {
@@ -41,9 +41,9 @@ pub(crate) async fn remember(
 
 /// The handles that deleted accounts have in some files.
 pub(crate) async fn of_erased(
-    bucket: &Bucket<'_>,
-    files: &[File],
-    erased: &Erased,
+    bucket: &WarehouseBucket<'_>,
+    files: &[DayFile],
+    erased: &ErasedAccountCache,
 ) -> Result<BTreeSet<String>, Problem> {
     let (mut handles, keys) = (BTreeSet::new(), files.iter().map(|it| &it.object.key));
     for key in keys.filter(|it| it.starts_with(SNAPSHOTS) || it.starts_with(FOLDER)) {

@@ -13,12 +13,12 @@ use gateway::problem::INVALID_INPUT;
 use serde_json::Value;
 use warehouse::warehouse::api::{WarehouseError, WarehouseView};
 
-use crate::bucket::Bucket;
-use crate::erased::Erased;
-use crate::event::{Event, OWN_IDS, id_of};
+use crate::bucket::WarehouseBucket;
+use crate::erased::ErasedAccountCache;
+use crate::event::{EventRow, OWN_IDS, id_of};
 use crate::parquet_io::ColumnType::Text;
 use crate::parquet_io::{Cell, ColumnType, Row};
-use crate::part::{FAILED, Running};
+use crate::part::{FAILED, WarehouseNode};
 use crate::payload::NAME_BYTES_MAX;
 
 /// The name of the table.
@@ -46,7 +46,7 @@ struct ErasePerson {
     person: String,
 }
 
-pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
+pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<WarehouseNode>) {
     let action = Action {
         name: "ErasePerson",
         method: Method::Post,
@@ -60,12 +60,15 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
     });
 }
 
-async fn request_erasure(running: Arc<Running>, person: String) -> Result<WarehouseView, Problem> {
+async fn request_erasure(
+    running: Arc<WarehouseNode>,
+    person: String,
+) -> Result<WarehouseView, Problem> {
     if !(1..=NAME_BYTES_MAX).contains(&person.len()) {
         return Err(INVALID_INPUT.because(format!("An id has 1 to {NAME_BYTES_MAX} bytes.")));
     }
-    let event = Event::of_node(running.objects.id(), 0, ERASURE, "{}".to_owned());
-    running.intake.store(vec![Event { user_id: Some(person), ..event }.into()]).await?;
+    let event = EventRow::of_node(running.objects.id(), 0, ERASURE, "{}".to_owned());
+    running.intake.store(vec![EventRow { user_id: Some(person), ..event }.into()]).await?;
     running.view().await
 }
 
@@ -131,8 +134,8 @@ pub(crate) struct ErasedIds {
 }
 
 pub(crate) async fn erased_ids(
-    bucket: &Bucket<'_>,
-    erased: &Arc<Erased>,
+    bucket: &WarehouseBucket<'_>,
+    erased: &Arc<ErasedAccountCache>,
 ) -> Result<ErasedIds, Problem> {
     let (files, mut ids) = (bucket.files(FOLDER).await?, ErasedIds::default());
     for _ in 0..DEPTH_MAX {
@@ -198,12 +201,12 @@ mod tests {
             ("nan", "old", Some(["old", "nan"])),
         ];
         for (user, alias, expected) in cases {
-            let event = Event {
+            let event = EventRow {
                 source: "posthog",
                 name: "$create_alias".to_owned(),
                 user_id: Some(user.to_owned()),
                 properties: format!(r#"{{"alias": "{alias}"}}"#),
-                ..Event::default()
+                ..EventRow::default()
             };
             assert_eq!(link(&Row::from(event)), expected.map(|it| it.map(Cell::from).to_vec()));
         }

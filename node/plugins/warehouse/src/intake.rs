@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use crate::bucket::bytes_of;
 use crate::event::COLUMNS;
 use crate::parquet_io::{Row, Table};
-use crate::part::{Running, failed};
+use crate::part::{WarehouseNode, failed};
 
 /// Shortest time from one batch of a node to the next. It bounds the objects that a load has to read.
 const BATCH_INTERVAL: Duration = Duration::from_millis(50);
@@ -22,19 +22,19 @@ const WAITING_BYTES_MAX: usize = 32 << 20;
 
 /// The rows that wait, and their senders.
 #[derive(Default)]
-pub(crate) struct Intake {
-    waiting: Shared<Batch>,
+pub(crate) struct EventIntake {
+    waiting: Shared<IntakeBatch>,
     arrived: Notify,
 }
 
 #[derive(Default)]
-struct Batch {
+struct IntakeBatch {
     rows: Vec<Row>,
     bytes: usize,
     senders: Vec<oneshot::Sender<Result<(), Problem>>>,
 }
 
-impl Intake {
+impl EventIntake {
     /// Stores the rows of events durably. After an error they may be stored all the same.
     pub(crate) async fn store(&self, rows: Vec<Row>) -> Result<(), Problem> {
         if rows.is_empty() {
@@ -55,10 +55,10 @@ impl Intake {
     }
 
     /// Writes batches until the node ends.
-    pub(crate) async fn write_batches(&self, running: &Running) {
+    pub(crate) async fn write_batches(&self, running: &WarehouseNode) {
         loop {
             self.arrived.notified().await;
-            let Batch { rows, senders, .. } = self.waiting.with(std::mem::take);
+            let IntakeBatch { rows, senders, .. } = self.waiting.with(std::mem::take);
             if rows.is_empty() {
                 continue;
             }
@@ -72,7 +72,7 @@ impl Intake {
     }
 }
 
-async fn write(running: &Running, rows: Vec<Row>) -> Result<(), Problem> {
+async fn write(running: &WarehouseNode, rows: Vec<Row>) -> Result<(), Problem> {
     let (settings, key) = (running.settings().await?, running.objects.id().to_string());
     let table = Table::new(COLUMNS, rows);
     running.batches(&settings).interactive().write(&key, table, Vec::new(), Condition::Any).await

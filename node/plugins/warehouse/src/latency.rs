@@ -10,8 +10,8 @@ use serde_json::json;
 use tasks::Shared;
 use warehouse::warehouse::api::WarehouseView;
 
-use crate::event::Event;
-use crate::part::{Next, Running};
+use crate::event::EventRow;
+use crate::part::{TaskSchedule, WarehouseNode};
 
 const HISTOGRAM: &str = "roost_request_seconds";
 
@@ -19,18 +19,21 @@ const HISTOGRAM: &str = "roost_request_seconds";
 type Counts = BTreeMap<(String, Option<Duration>), u64>;
 
 /// The counts that were noted last.
-pub(crate) struct Latency {
+pub(crate) struct LatencyRecorder {
     gateway: Weak<Gateway>,
     noted: Shared<Counts>,
 }
 
-impl Latency {
+impl LatencyRecorder {
     pub(crate) fn of(gateway: &Arc<Gateway>) -> Self {
         Self { gateway: Arc::downgrade(gateway), noted: Shared::default() }
     }
 
     /// Notes the requests since the last time. If that fails they are left out, and never counted twice.
-    pub(crate) async fn note(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
+    pub(crate) async fn note(
+        running: Arc<WarehouseNode>,
+        view: WarehouseView,
+    ) -> Result<TaskSchedule, Problem> {
         let (counts, id) = (running.latency.counts(), running.objects.id());
         let before = running.latency.noted.with(|it| std::mem::replace(it, counts.clone()));
         let gained = counts.into_iter().filter_map(|(key, count)| {
@@ -41,12 +44,12 @@ impl Latency {
             let within_us = within.map(|it| it.as_micros());
             let properties =
                 json!({ "route": route, "within_us": within_us, "requests": requests });
-            Event::of_node(id, number, "requests.timed", properties.to_string())
+            EventRow::of_node(id, number, "requests.timed", properties.to_string())
         });
         if view.settings.is_some() {
             running.intake.store(events.map(Into::into).collect()).await?;
         }
-        Ok(Next::Later)
+        Ok(TaskSchedule::Later)
     }
 
     fn counts(&self) -> Counts {

@@ -5,43 +5,45 @@ use std::collections::BTreeMap;
 use entity::Problem;
 use warehouse::warehouse::api::Day;
 
-use crate::bucket::{Bucket, File};
-use crate::engine::{PROBLEMS, Query};
+use crate::bucket::{DayFile, WarehouseBucket};
+use crate::engine::{PROBLEMS, SqlQuery};
 use crate::identity;
 use crate::parquet_io::Cell;
-use crate::part::Running;
+use crate::part::WarehouseNode;
 use crate::report::written;
 
 /// Days whose links one query counts. It reads less than one day of `active-users` does.
 const COUNTED_DAYS: usize = 30;
 
 /// The links as one run of a report sees them.
-pub(crate) enum Links {
+pub(crate) enum LinkVersions {
     /// Any change of their files outdates all results.
     Files,
     /// The answer of `hops.sql`, for SQL that sees links through `activity` alone.
     Hops(BTreeMap<Day, i64>),
 }
 
-impl Links {
+impl LinkVersions {
     /// Reads them for the queries of one report, which begin with the newest day.
     pub(crate) async fn read(
-        running: &Running,
-        bucket: &Bucket<'_>,
-        queries: &[Query<'_>],
+        running: &WarehouseNode,
+        bucket: &WarehouseBucket<'_>,
+        queries: &[SqlQuery<'_>],
     ) -> Result<Self, Problem> {
-        let Some(&Query { sql, files, zone, .. }) = queries.first() else { return Ok(Self::Files) };
+        let Some(&SqlQuery { sql, files, zone, .. }) = queries.first() else {
+            return Ok(Self::Files);
+        };
         let sql = sql.to_lowercase();
         if !sql.contains("activity") || sql.contains(identity::TABLE) || sql.contains("person_id") {
             return Ok(Self::Files);
         }
-        if !files.iter().any(File::has_links) {
+        if !files.iter().any(DayFile::has_links) {
             return Ok(Self::Hops(BTreeMap::new()));
         }
         let mut counts = Vec::new();
         for some in queries.chunks(COUNTED_DAYS) {
             let days = *some[some.len() - 1].days.end()..=*some[0].days.end();
-            counts.push(Query { sql: include_str!("hops.sql"), files, days, zone });
+            counts.push(SqlQuery { sql: include_str!("hops.sql"), files, days, zone });
         }
         match running.query(bucket, &counts).await {
             Ok(tables) => Ok(Self::Hops(
@@ -54,7 +56,7 @@ impl Links {
     }
 
     /// A text that changes with the persons of a query. It is `0` for SQL without persons, as for older stored results.
-    pub(crate) fn version(&self, query: &Query<'_>) -> String {
+    pub(crate) fn version(&self, query: &SqlQuery<'_>) -> String {
         match self {
             Self::Files => written(query.files.iter().filter(|it| it.has_links())).to_string(),
             Self::Hops(days) => {

@@ -15,10 +15,10 @@ use warehouse::warehouse::api::{
     next_file,
 };
 
-use crate::bucket::{Bucket, FULL_BYTES, File, bytes_of, note, stem};
+use crate::bucket::{DayFile, FULL_BYTES, WarehouseBucket, bytes_of, note, stem};
 use crate::event::{COLUMNS, actor_of, day_of, id_of};
 use crate::parquet_io::{Row, Table};
-use crate::part::{Next, Running, failed};
+use crate::part::{TaskSchedule, WarehouseNode, failed};
 use crate::{identity, refresh, upkeep};
 
 /// Batches that are read at once.
@@ -33,10 +33,13 @@ const LINKED: &str = "identities/_SUCCESS";
 /// New rows of a folder, by their ids, each with its place in the order of arrival.
 type New = BTreeMap<String, (usize, Row)>;
 
-pub(crate) async fn load(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
+pub(crate) async fn load(
+    running: Arc<WarehouseNode>,
+    view: WarehouseView,
+) -> Result<TaskSchedule, Problem> {
     let is_loader = runtime::led::shards(running.client()).contains(&ShardId(0));
     let Some(settings) = view.settings.as_ref().filter(|_| is_loader) else {
-        return Ok(Next::Later);
+        return Ok(TaskSchedule::Later);
     };
     let began = running.client().now();
     let (loaded, kept_up) = match running.bucket(settings).refuse_versions().await {
@@ -46,7 +49,7 @@ pub(crate) async fn load(running: Arc<Running>, view: WarehouseView) -> Result<N
         }
         Err(problem) => (Err(problem), Ok(())),
     };
-    let until = (loaded == Ok(Next::Later)).then_some(began);
+    let until = (loaded == Ok(TaskSchedule::Later)).then_some(began);
     let result = kept_up.and(loaded);
     let error = result.as_ref().err().map(|it| it.detail.clone());
     running.call(&WarehouseId::ONLY, &NoteLoad { until, error }).await?;
@@ -54,7 +57,10 @@ pub(crate) async fn load(running: Arc<Running>, view: WarehouseView) -> Result<N
 }
 
 /// Loads the oldest batches, up to as many rows as fill a file.
-async fn load_batches(running: &Running, settings: &WarehouseSettings) -> Result<Next, Problem> {
+async fn load_batches(
+    running: &WarehouseNode,
+    settings: &WarehouseSettings,
+) -> Result<TaskSchedule, Problem> {
     let batches = &running.batches(settings);
     let ObjectList { objects, next, .. } = batches.page("", None).await?;
     let keys: Vec<String> = objects.into_iter().map(|it| it.key).collect();
@@ -98,11 +104,14 @@ async fn load_batches(running: &Running, settings: &WarehouseSettings) -> Result
     }
     running.refresh.with(|it| it.note(kinds));
     batches.delete(keys[..taken].to_vec()).await?;
-    Ok(if taken < keys.len() || next.is_some() { Next::Now } else { Next::Later })
+    Ok(if taken < keys.len() || next.is_some() { TaskSchedule::Now } else { TaskSchedule::Later })
 }
 
 /// Adds the links of all stored events, once.
-async fn link_stored_events(running: &Running, bucket: &Bucket<'_>) -> Result<(), Problem> {
+async fn link_stored_events(
+    running: &WarehouseNode,
+    bucket: &WarehouseBucket<'_>,
+) -> Result<(), Problem> {
     if !bucket.page(LINKED, None).await?.objects.is_empty() {
         return Ok(());
     }
@@ -119,15 +128,15 @@ async fn link_stored_events(running: &Running, bucket: &Bucket<'_>) -> Result<()
 
 /// Adds the rows whose ids a folder does not have yet to its last file.
 pub(crate) async fn append(
-    running: &Running,
-    bucket: &Bucket<'_>,
+    running: &WarehouseNode,
+    bucket: &WarehouseBucket<'_>,
     folder: &str,
     added: Table,
 ) -> Result<(), Problem> {
     if added.rows.is_empty() {
         return Ok(());
     }
-    let number = |it: &File| stem(&it.object.key[folder.len()..]).parse::<u32>().ok();
+    let number = |it: &DayFile| stem(&it.object.key[folder.len()..]).parse::<u32>().ok();
     let mut files = bucket.files(folder).await?;
     files.retain(|it| number(it).is_some());
 

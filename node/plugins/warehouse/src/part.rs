@@ -25,9 +25,9 @@ use warehouse::warehouse::api::{
 
 use crate::engine::Engine;
 use crate::erased::ErasedCache;
-use crate::intake::Intake;
-use crate::latency::Latency;
-use crate::refresh::{self, Refresh};
+use crate::intake::EventIntake;
+use crate::latency::LatencyRecorder;
+use crate::refresh::{self, RefreshTracker};
 use crate::{bucket, capture, consumer, identity, loader, query, remote_config, report, snapshot};
 
 const SECTION: Section = Section::table("warehouse");
@@ -61,14 +61,14 @@ pub(crate) const FAILED: ProblemClass = ProblemClass { status: 503, code: "wareh
 pub struct Warehouse(Engine);
 
 /// The warehouse on one node.
-pub(crate) struct Running {
+pub(crate) struct WarehouseNode {
     pub(crate) objects: ObjectClient,
     pub(crate) folder: PathBuf,
     pub(crate) engine: Engine,
-    pub(crate) intake: Intake,
+    pub(crate) intake: EventIntake,
     pub(crate) erased: ErasedCache,
-    pub(crate) latency: Latency,
-    pub(crate) refresh: Shared<Refresh>,
+    pub(crate) latency: LatencyRecorder,
+    pub(crate) refresh: Shared<RefreshTracker>,
     pub(crate) dropped: IntCounter,
     failures: IntCounterVec,
     pub(crate) parsers: Semaphore,
@@ -105,13 +105,13 @@ impl Part for Warehouse {
         let failures = IntCounterVec::new(failures, &["task"]).expect("sound names");
         node.gateway.metrics.add(dropped.clone());
         node.gateway.metrics.add(failures.clone());
-        let running = Arc::new(Running {
+        let running = Arc::new(WarehouseNode {
             objects: node.need(),
             folder,
             engine: self.0,
-            intake: Intake::default(),
+            intake: EventIntake::default(),
             erased: ErasedCache::default(),
-            latency: Latency::of(&node.gateway),
+            latency: LatencyRecorder::of(&node.gateway),
             refresh: Shared::default(),
             dropped,
             failures,
@@ -133,7 +133,7 @@ impl Part for Warehouse {
         running.repeat("warehouse.load", |it| it, loader::load);
         running.repeat("warehouse.refresh", |_| refresh::PAUSE_SECONDS, refresh::run);
         running.repeat("warehouse.snapshot", |it| it, snapshot::take);
-        running.repeat("warehouse.latency", |it| it * SLOW_LOADS, Latency::note);
+        running.repeat("warehouse.latency", |it| it * SLOW_LOADS, LatencyRecorder::note);
         running.repeat("warehouse.copies", |it| it * SLOW_LOADS, bucket::prune);
         let mut reports =
             Worker::new(reports_queue(), move |job, _| report::run(Arc::clone(&running), job));
@@ -145,12 +145,12 @@ impl Part for Warehouse {
 
 /// Whether a task has more to do at once.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum Next {
+pub(crate) enum TaskSchedule {
     Now,
     Later,
 }
 
-impl Running {
+impl WarehouseNode {
     /// Runs a step again and again, with a pause in seconds that follows from `load_seconds`. While the warehouse is off it
     /// does not run, but for once after it was on.
     fn repeat<F>(
@@ -159,20 +159,21 @@ impl Running {
         pause: fn(u32) -> u32,
         step: fn(Arc<Self>, WarehouseView) -> F,
     ) where
-        F: Future<Output = Result<Next, Problem>> + Send + 'static,
+        F: Future<Output = Result<TaskSchedule, Problem>> + Send + 'static,
     {
         let running = Arc::clone(self);
         let repeat = move |running: Arc<Self>| async move {
-            let (mut ended, mut next) = (None::<Instant>, Next::Later);
+            let (mut ended, mut next) = (None::<Instant>, TaskSchedule::Later);
             let (mut on_since, failures) =
                 (None::<Instant>, running.failures.with_label_values(&[name]));
             loop {
-                if next == Next::Later {
+                if next == TaskSchedule::Later {
                     running.client().router().peers().context().tick(POLL_INTERVAL).await;
                 }
                 // The cache would have the shard polled more often than this.
                 let view = running.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await;
-                let was_urged = std::mem::replace(&mut next, Next::Later) == Next::Now;
+                let was_urged =
+                    std::mem::replace(&mut next, TaskSchedule::Later) == TaskSchedule::Now;
                 let Ok(view) = view else { continue };
                 let is_on = view.settings.is_some();
                 on_since = is_on.then(|| on_since.unwrap_or_else(Instant::now));
@@ -190,7 +191,7 @@ impl Running {
                             error = problem.detail,
                             "warehouse task failed"
                         );
-                        Next::Later
+                        TaskSchedule::Later
                     });
                     ended = is_on.then(Instant::now);
                 }

@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use warehouse::warehouse::api::Day;
 
-use crate::event::{Event, OWN_IDS};
+use crate::event::{EventRow, OWN_IDS};
 use crate::parquet_io::Row;
 use crate::repair::repaired;
 
@@ -46,7 +46,7 @@ pub(crate) const PROBLEMS: &[ProblemClass] =
 
 /// The protocol of a route.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Format {
+pub(crate) enum CaptureFormat {
     /// Its clients read from the answer which events are refused.
     PosthogV1,
     Posthog,
@@ -55,8 +55,8 @@ pub(crate) enum Format {
 }
 
 /// A request.
-pub(crate) struct Payload {
-    pub(crate) format: Format,
+pub(crate) struct CaptureRequest {
+    pub(crate) format: CaptureFormat,
     pub(crate) headers: HeaderMap,
     /// The query of its address.
     pub(crate) query: String,
@@ -68,7 +68,7 @@ pub(crate) struct Payload {
 }
 
 /// What a request has.
-pub(crate) struct Parsed {
+pub(crate) struct ParsedCapture {
     pub(crate) key: Option<String>,
     pub(crate) rows: Vec<Row>,
     /// The events that are refused, each by its id or else by its place, and why.
@@ -76,7 +76,7 @@ pub(crate) struct Parsed {
 }
 
 /// What a batch says about all its events.
-struct Envelope<'a> {
+struct CaptureEnvelope<'a> {
     sent_at: Option<Time>,
     context: Option<&'a RawValue>,
 }
@@ -116,15 +116,15 @@ impl<'a> Fields<'a> {
     }
 }
 
-impl Format {
+impl CaptureFormat {
     /// The column `source` of its events.
     pub(crate) fn source(self) -> &'static str {
         if matches!(self, Self::Segment(_)) { "segment" } else { "posthog" }
     }
 }
 
-impl Payload {
-    pub(crate) fn parse(&self) -> Result<Parsed, Problem> {
+impl CaptureRequest {
+    pub(crate) fn parse(&self) -> Result<ParsedCapture, Problem> {
         let malformed = |why| MALFORMED_JSON.because(format!("The body is refused: {why}."));
         let body = self.decoded()?;
         let body = repaired(&body);
@@ -147,7 +147,8 @@ impl Payload {
         if context.map_or(0, |it| it.get().len()) * events.len() > BODY_BYTES_MAX {
             return Err(BODY_TOO_LARGE.because("The context is too long for so many events."));
         }
-        let envelope = Envelope { sent_at: outer.sent_at().or_else(|| self.sent_at()), context };
+        let envelope =
+            CaptureEnvelope { sent_at: outer.sent_at().or_else(|| self.sent_at()), context };
         let (mut rows, mut dropped) = (Vec::new(), Vec::new());
         for (number, event) in events.into_iter().enumerate() {
             let mut id = None;
@@ -160,7 +161,7 @@ impl Payload {
                 }
             }
         }
-        Ok(Parsed { key, rows, dropped })
+        Ok(ParsedCapture { key, rows, dropped })
     }
 
     /// The JSON. Browsers send gzip and base64 without saying so in a header.
@@ -219,10 +220,10 @@ impl Payload {
         &self,
         json: &RawValue,
         number: usize,
-        envelope: &Envelope<'_>,
+        envelope: &CaptureEnvelope<'_>,
         given: &mut Option<String>,
-    ) -> Result<Event, String> {
-        let is_segment = matches!(self.format, Format::Segment(_));
+    ) -> Result<EventRow, String> {
+        let is_segment = matches!(self.format, CaptureFormat::Segment(_));
         let both;
         let mut fields: Fields<'_> = serde_json::from_str(json.get()).or(Err("it is no object"))?;
         *given = fields.name(if is_segment { "messageId" } else { "uuid" })?;
@@ -239,7 +240,7 @@ impl Payload {
             return Err("its properties are no object".to_owned());
         }
 
-        let kind = if let Format::Segment(usual) = self.format {
+        let kind = if let CaptureFormat::Segment(usual) = self.format {
             fields.name("type")?.or_else(|| Some(usual.to_owned()))
         } else {
             None
@@ -268,7 +269,17 @@ impl Payload {
         let context =
             (!fields.0.is_empty()).then(|| serde_json::to_string(&fields.0).expect("it was JSON"));
         let (source, properties) = (self.format.source(), properties.to_owned());
-        Ok(Event { id, at, received_at, source, name, user_id, anonymous_id, properties, context })
+        Ok(EventRow {
+            id,
+            at,
+            received_at,
+            source,
+            name,
+            user_id,
+            anonymous_id,
+            properties,
+            context,
+        })
     }
 
     fn time(&self, fields: &mut Fields<'_>, sent_at: Option<Time>) -> Result<Time, String> {
@@ -349,7 +360,7 @@ mod tests {
             [event, &format!("[{event}]"), &format!("data={}", STANDARD.encode(event)), segment];
         let (request_id, first_day) = (Id::random(Time(0) + Duration::from_hours(240), 1), Day(3));
         let parse = move |format, body: &[u8]| {
-            Payload {
+            CaptureRequest {
                 format,
                 headers: HeaderMap::new(),
                 query: String::new(),
@@ -360,12 +371,17 @@ mod tests {
             .parse()
         };
         for seed in seeds {
-            let format = if seed == segment { Format::Segment("track") } else { Format::Posthog };
-            let Parsed { key, rows, .. } = parse(format, seed.as_bytes()).unwrap();
+            let format = if seed == segment {
+                CaptureFormat::Segment("track")
+            } else {
+                CaptureFormat::Posthog
+            };
+            let ParsedCapture { key, rows, .. } = parse(format, seed.as_bytes()).unwrap();
             assert_eq!((key.as_deref(), rows.len()), (Some("k"), 1), "{seed}");
         }
         fuzz::target("capture").seeds(seeds).run(|body| {
-            let parsed = [Format::PosthogV1, Format::Segment("track")].map(|it| parse(it, body));
+            let parsed = [CaptureFormat::PosthogV1, CaptureFormat::Segment("track")]
+                .map(|it| parse(it, body));
             for row in parsed.iter().flatten().flat_map(|it| &it.rows) {
                 assert!(row.len() == COLUMNS.len() && !id_of(row).is_empty());
                 assert!((first_day..=Day(10)).contains(&day_of(row)));

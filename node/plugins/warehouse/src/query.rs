@@ -20,9 +20,9 @@ use serde_json::{Value, json};
 use warehouse::warehouse::api::{Day, ReadSqlReport, ReportError, WarehouseError, WarehouseId};
 
 use crate::bucket::{bytes_of, note};
-use crate::engine::{ANSWER_BYTES_MAX, PROBLEMS, Query, ROWS_MAX, tables, too_large};
+use crate::engine::{ANSWER_BYTES_MAX, PROBLEMS, ROWS_MAX, SqlQuery, tables, too_large};
 use crate::parquet_io::{Cell, ColumnType, Table};
-use crate::part::{FAILED, Running, failed, offload};
+use crate::part::{FAILED, WarehouseNode, failed, offload};
 use crate::report::{REPORT, fingerprint};
 
 const PARQUET: &str = "application/vnd.apache.parquet";
@@ -69,7 +69,7 @@ struct Statement {
     sql: String,
 }
 
-pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
+pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<WarehouseNode>) {
     let own = [
         PROBLEMS,
         WarehouseError::PROBLEMS,
@@ -115,7 +115,7 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
 }
 
 async fn sql(
-    running: Arc<Running>,
+    running: Arc<WarehouseNode>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -128,7 +128,7 @@ async fn sql(
 }
 
 async fn run_sql(
-    running: &Arc<Running>,
+    running: &Arc<WarehouseNode>,
     request: &AdapterRequest,
     input: &Input,
 ) -> Result<Response, Problem> {
@@ -141,13 +141,13 @@ async fn run_sql(
 
     let bucket = running.bucket(&settings).interactive();
     let files = tables(&bucket, &sql).await?;
-    let query = Query { sql: &sql, files: &files, days, zone: &zone };
+    let query = SqlQuery { sql: &sql, files: &files, days, zone: &zone };
     let answer = running.query(&bucket, &[query]).await?.pop().expect("one was asked");
     respond(answer, format).await
 }
 
 async fn results(
-    running: Arc<Running>,
+    running: Arc<WarehouseNode>,
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
@@ -159,7 +159,7 @@ async fn results(
 }
 
 async fn read_results(
-    running: &Arc<Running>,
+    running: &Arc<WarehouseNode>,
     request: &AdapterRequest,
     name: &str,
 ) -> Result<Response, Problem> {
@@ -201,7 +201,7 @@ fn invalid(why: impl std::fmt::Display) -> Problem {
 
 /// The days and the format that a request asks for: `days` of them unless it names the first.
 fn wanted(
-    running: &Running,
+    running: &WarehouseNode,
     request: &AdapterRequest,
     zone: &Zone,
     days: u32,

@@ -9,7 +9,7 @@ use warehouse::warehouse::api::{
 };
 
 use crate::parquet_io::Row;
-use crate::part::{Next, Running};
+use crate::part::{TaskSchedule, WarehouseNode};
 
 /// Shortest pause between two early runs, in seconds.
 pub(crate) const PAUSE_SECONDS: u32 = 20;
@@ -22,7 +22,7 @@ type Kinds = BTreeSet<(String, usize)>;
 
 /// What this node has loaded today.
 #[derive(Default)]
-pub(crate) struct Refresh {
+pub(crate) struct RefreshTracker {
     day: Option<Day>,
     seen: Kinds,
     /// How many of them there were at the last run.
@@ -30,7 +30,7 @@ pub(crate) struct Refresh {
     requested_at: Option<Time>,
 }
 
-impl Refresh {
+impl RefreshTracker {
     pub(crate) fn note(&mut self, kinds: Kinds) {
         if self.seen.len() < KINDS_MAX {
             self.seen.extend(kinds);
@@ -49,7 +49,10 @@ pub(crate) fn kinds<'a>(rows: impl Iterator<Item = &'a Row>) -> Kinds {
     kinds.into_iter().take(KINDS_MAX).map(|(name, fields)| (name.to_owned(), fields)).collect()
 }
 
-pub(crate) async fn run(running: Arc<Running>, _: WarehouseView) -> Result<Next, Problem> {
+pub(crate) async fn run(
+    running: Arc<WarehouseNode>,
+    _: WarehouseView,
+) -> Result<TaskSchedule, Problem> {
     let now = running.client().now();
     let today = Day::in_zone(now, &running.zone().await?);
     let (seen, served, requested_at) = running.refresh.with(|it| {
@@ -60,7 +63,7 @@ pub(crate) async fn run(running: Arc<Running>, _: WarehouseView) -> Result<Next,
         before
     });
     if seen == served {
-        return Ok(Next::Later);
+        return Ok(TaskSchedule::Later);
     }
     let mut reports = running.ask(&WarehouseId::ONLY, &ListSqlReports {}).await?.reports;
     reports.retain(|it| it.report.schedule.as_deref() == Some(HOURLY));
@@ -71,5 +74,5 @@ pub(crate) async fn run(running: Arc<Running>, _: WarehouseView) -> Result<Next,
             running.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
         }
     }
-    Ok(Next::Later)
+    Ok(TaskSchedule::Later)
 }

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use crate::capture::for_any_site;
 
 /// The client that asks.
-enum Library {
+enum AnalyticsLibrary {
     Posthog,
     Segment,
 }
@@ -35,8 +35,8 @@ pub(crate) fn mount(node: &mut Mount<'_>) {
         .problems(like, &[])
     };
     for (name, path, library) in [
-        ("ReadPosthogConfig", "/array/{key}/config", Library::Posthog),
-        ("ReadSegmentSettings", "/v1/projects/{key}/settings", Library::Segment),
+        ("ReadPosthogConfig", "/array/{key}/config", AnalyticsLibrary::Posthog),
+        ("ReadSegmentSettings", "/v1/projects/{key}/settings", AnalyticsLibrary::Segment),
     ] {
         node.adapter(Adapter { name, method: MethodFilter::GET, path }, &Arc::new(library), serve);
         outline(name, Method::Get).required("path", "key", "The key of the client.").add(
@@ -47,7 +47,7 @@ pub(crate) fn mount(node: &mut Mount<'_>) {
     }
     let (name, method) = ("ReadPosthogFlags", MethodFilter::POST.or(MethodFilter::OPTIONS));
     for path in ["/flags", "/flags/"] {
-        node.adapter(Adapter { name, method, path }, &Arc::new(Library::Posthog), serve);
+        node.adapter(Adapter { name, method, path }, &Arc::new(AnalyticsLibrary::Posthog), serve);
     }
     outline(name, Method::Post).add(&mut node.description, "post", "/flags");
     Outline::new("AllowReadPosthogFlags", "warehouse", "Lets pages of any site ask.")
@@ -56,7 +56,7 @@ pub(crate) fn mount(node: &mut Mount<'_>) {
 }
 
 async fn serve(
-    library: Arc<Library>,
+    library: Arc<AnalyticsLibrary>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -65,8 +65,8 @@ async fn serve(
             request.enter(Access::Anyone, Credentials::Public(&request.head.headers)).await?;
         request.read(body).await?;
         let settings = match *library {
-            Library::Posthog => posthog(),
-            Library::Segment => segment(&request),
+            AnalyticsLibrary::Posthog => posthog(),
+            AnalyticsLibrary::Segment => segment(&request),
         };
         Ok::<_, Problem>(
             ([(header::CONTENT_TYPE, "application/json")], settings.to_string()).into_response(),

@@ -15,11 +15,11 @@ use warehouse::warehouse::api::{
     WarehouseSettings,
 };
 
-use crate::bucket::{Bucket, File, note};
-use crate::engine::{PROBLEMS, Query, sql_failed, tables};
-use crate::links::Links;
+use crate::bucket::{DayFile, WarehouseBucket, note};
+use crate::engine::{PROBLEMS, SqlQuery, sql_failed, tables};
+use crate::links::LinkVersions;
 use crate::parquet_io::{Cell, Table};
-use crate::part::Running;
+use crate::part::WarehouseNode;
 use crate::{results, spark, upkeep};
 
 /// The note of a result with the [`fingerprint`] of its report.
@@ -29,7 +29,7 @@ pub(crate) const REPORT: &str = "report";
 /// replaced, and falls when one expires, which is no reason to compute it again from less.
 const INPUTS: &str = "inputs";
 
-/// The note with the [`Links::version`].
+/// The note with the [`LinkVersions::version`].
 const LINKS: &str = "links";
 
 /// The note with the time of the last erasure before the result was computed.
@@ -40,7 +40,7 @@ pub(crate) fn fingerprint(report: &SetSqlReport, zone: &Zone) -> String {
     hex(&sha256(format!("{zone}{} {}", report.days, report.sql).as_bytes())[..16])
 }
 
-pub(crate) async fn run(running: Arc<Running>, job: Job) -> Result<(), Failure> {
+pub(crate) async fn run(running: Arc<WarehouseNode>, job: Job) -> Result<(), Failure> {
     let read = ReadSqlReport {
         name: job.payload.parse().map_err(|it| Failure::Permanent(format!("{it}")))?,
     };
@@ -62,7 +62,7 @@ pub(crate) async fn run(running: Arc<Running>, job: Job) -> Result<(), Failure> 
 }
 
 /// Computes results and publishes them, also those of a run that fails.
-async fn update(running: &Running, report: &SetSqlReport) -> Result<(), Problem> {
+async fn update(running: &WarehouseNode, report: &SetSqlReport) -> Result<(), Problem> {
     let settings = running.settings().await?;
     let computed = Box::pin(compute(running, &settings, report)).await;
     results::publish(&running.bucket(&settings), &format!("{}/", report.name)).await?;
@@ -70,7 +70,7 @@ async fn update(running: &Running, report: &SetSqlReport) -> Result<(), Problem>
 }
 
 async fn compute(
-    running: &Running,
+    running: &WarehouseNode,
     settings: &WarehouseSettings,
     report: &SetSqlReport,
 ) -> Result<(), Problem> {
@@ -85,9 +85,9 @@ async fn compute(
     let mut all = Vec::new();
     for day in days.into_iter().rev() {
         let days = day.first_of(report.days)..=day;
-        all.push(Query { sql: &report.sql, files: &files, days, zone: &zone });
+        all.push(SqlQuery { sql: &report.sql, files: &files, days, zone: &zone });
     }
-    let links = Links::read(running, &bucket, &all).await?;
+    let links = LinkVersions::read(running, &bucket, &all).await?;
 
     let mut results: BTreeMap<_, _> =
         bucket.files(&folder).await?.into_iter().map(|it| (it.day, it)).collect();
@@ -135,7 +135,7 @@ async fn compute(
 }
 
 /// Blanks the texts that an erased person may have written: all but days, ids and words of the SQL.
-async fn redact(bucket: &Bucket<'_>, file: &File, sql: &str) -> Result<(), Problem> {
+async fn redact(bucket: &WarehouseBucket<'_>, file: &DayFile, sql: &str) -> Result<(), Problem> {
     let key = &file.object.key;
     let found = bucket.find(key).await?;
     let mut table = bucket.read(key, &found).await?;
@@ -167,12 +167,12 @@ fn has_word(sql: &str, word: &str) -> bool {
 
 /// Runs queries, and stores each answer as the result of its last day.
 async fn store(
-    running: &Running,
-    bucket: &Bucket<'_>,
-    queries: &[Query<'_>],
+    running: &WarehouseNode,
+    bucket: &WarehouseBucket<'_>,
+    queries: &[SqlQuery<'_>],
     folder: &str,
     notes: &[(&str, String)],
-    links: &Links,
+    links: &LinkVersions,
 ) -> Result<(), Problem> {
     let answers = running.query(bucket, queries).await?;
     for (place, table) in answers.into_iter().enumerate() {
@@ -191,12 +191,12 @@ async fn store(
     Ok(())
 }
 
-fn inputs(query: &Query<'_>) -> u128 {
+fn inputs(query: &SqlQuery<'_>) -> u128 {
     written(query.inputs().into_iter().filter(|it| !it.has_links()))
 }
 
 /// The sum of the times at which files were written.
-pub(crate) fn written<'a>(files: impl Iterator<Item = &'a File>) -> u128 {
+pub(crate) fn written<'a>(files: impl Iterator<Item = &'a DayFile>) -> u128 {
     files.map(|it| u128::from(it.object.modified_at.0)).sum()
 }
 

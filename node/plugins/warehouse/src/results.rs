@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use entity::Problem;
 use files::objects::api::{Condition, ListedObject};
 
-use crate::bucket::Bucket;
+use crate::bucket::WarehouseBucket;
 
 /// Digits in the name of a copy. The first one is a zero.
 const NAME_DIGITS: usize = 20;
@@ -16,7 +16,7 @@ const NAME_DIGITS: usize = 20;
 const PASSES_MAX: usize = 4;
 
 /// Brings the copies up to date: those of one report if `within` is `NAME/`, and all if it is empty.
-pub(crate) async fn publish(bucket: &Bucket<'_>, within: &str) -> Result<(), Problem> {
+pub(crate) async fn publish(bucket: &WarehouseBucket<'_>, within: &str) -> Result<(), Problem> {
     for _ in 0..PASSES_MAX {
         if !Box::pin(pass(bucket, within)).await? {
             break;
@@ -26,7 +26,7 @@ pub(crate) async fn publish(bucket: &Bucket<'_>, within: &str) -> Result<(), Pro
 }
 
 /// Returns whether it has written a copy.
-async fn pass(bucket: &Bucket<'_>, within: &str) -> Result<bool, Problem> {
+async fn pass(bucket: &WarehouseBucket<'_>, within: &str) -> Result<bool, Problem> {
     let (mut copies, mut surplus) = (BTreeMap::<String, ListedObject>::new(), Vec::new());
     for file in bucket.files(&format!("results/{within}")).await? {
         if let Some(folder) = folder_of_copy(&file.object.key) {

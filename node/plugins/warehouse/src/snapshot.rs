@@ -20,10 +20,10 @@ use crate::bucket::{FULL_BYTES, bytes_of, stem};
 use crate::event::milliseconds;
 use crate::parquet_io::ColumnType::{Integer, Text};
 use crate::parquet_io::{Cell, ColumnType, Row, Table};
-use crate::part::{Next, Running, failed};
+use crate::part::{TaskSchedule, WarehouseNode, failed};
 
 /// A table of snapshots.
-pub(crate) struct Snapshot {
+pub(crate) struct SnapshotTable {
     pub(crate) name: &'static str,
     pub(crate) columns: &'static [(&'static str, ColumnType)],
     kind: u16,
@@ -33,22 +33,22 @@ pub(crate) struct Snapshot {
     row: fn(UserId, &[u8], &[u8]) -> Option<Row>,
 }
 
-pub(crate) const SNAPSHOTS: [Snapshot; 3] = [
-    Snapshot {
+pub(crate) const SNAPSHOTS: [SnapshotTable; 3] = [
+    SnapshotTable {
         name: "accounts",
         columns: &[("user_id", Text), ("handle", Text), ("created_ms", Integer)],
         kind: Accounts::TAG,
         tables: &[None],
         row: account,
     },
-    Snapshot {
+    SnapshotTable {
         name: "follows",
         columns: &[("user_id", Text), ("followed_id", Text), ("since_ms", Integer)],
         kind: Followers::TAG,
         tables: &[Some(Follows::TAG)],
         row: follow,
     },
-    Snapshot {
+    SnapshotTable {
         name: "posts",
         columns: &[
             ("post", Text),
@@ -94,8 +94,13 @@ fn post(user: UserId, key: &[u8], row: &[u8]) -> Option<Row> {
     ])
 }
 
-pub(crate) async fn take(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
-    let Some((settings, upkeep)) = view.settings.zip(view.upkeep) else { return Ok(Next::Later) };
+pub(crate) async fn take(
+    running: Arc<WarehouseNode>,
+    view: WarehouseView,
+) -> Result<TaskSchedule, Problem> {
+    let Some((settings, upkeep)) = view.settings.zip(view.upkeep) else {
+        return Ok(TaskSchedule::Later);
+    };
     for shard in
         led::shards(running.client()).into_iter().filter(|it| upkeep.shards_left.contains(&it.0))
     {
@@ -104,14 +109,14 @@ pub(crate) async fn take(running: Arc<Running>, view: WarehouseView) -> Result<N
         }
         running.call(&WarehouseId::ONLY, &NoteSnapshot { at: upkeep.at, shard: shard.0 }).await?;
     }
-    Ok(Next::Later)
+    Ok(TaskSchedule::Later)
 }
 
-impl Snapshot {
+impl SnapshotTable {
     /// Writes the files of a shard, in the place of those that it has of that day.
     async fn write(
         &self,
-        running: &Running,
+        running: &WarehouseNode,
         settings: &WarehouseSettings,
         shard: ShardId,
         day: Day,

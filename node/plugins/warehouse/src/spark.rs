@@ -15,7 +15,7 @@ use entity::digest::hex;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::engine::{Engine, Query, ROWS_MAX, SPARK_MISSING, all_tables, sql_failed, table};
+use crate::engine::{Engine, ROWS_MAX, SPARK_MISSING, SqlQuery, all_tables, sql_failed, table};
 use crate::parquet_io::{ColumnType, Table};
 use crate::part::{failed, offload};
 
@@ -61,7 +61,7 @@ struct Type {
 pub(crate) async fn run(
     engine: &Engine,
     folder: &Path,
-    queries: &[Query<'_>],
+    queries: &[SqlQuery<'_>],
 ) -> Result<Vec<Table>, Problem> {
     let statements: String = queries.iter().map(|it| script(engine, it)).collect();
     tokio::fs::write(folder.join("query.sql"), statements).await.map_err(failed)?;
@@ -104,7 +104,7 @@ fn tail(log: &Path) -> std::io::Result<Vec<u8>> {
 }
 
 /// Its output is a line that describes the answer, one for each row, and [`END`].
-fn script(engine: &Engine, query: &Query<'_>) -> String {
+fn script(engine: &Engine, query: &SqlQuery<'_>) -> String {
     let (inputs, mut script) = (query.inputs(), String::new());
     for (name, columns) in all_tables() {
         let columns = columns.iter().map(|(name, of)| match of {
@@ -202,10 +202,10 @@ mod tests {
         let files = [1, 2, 3, 4].map(Day).map(|day| {
             let key = format!("events/day={day}/000001.parquet");
             let object = ListedObject { key, size: 1, etag: String::new(), modified_at: Time(0) };
-            bucket::File { day, object }
+            bucket::DayFile { day, object }
         });
         let zone = Zone::default();
-        let query = Query { sql: "SELECT 1", files: &files, days: Day(2)..=Day(3), zone: &zone };
+        let query = SqlQuery { sql: "SELECT 1", files: &files, days: Day(2)..=Day(3), zone: &zone };
         let text = script(&Engine::default(), &query);
         assert!(text.contains("path '/events/day={1970-01-03,1970-01-04}'"), "{text}");
     }

@@ -8,12 +8,12 @@ use warehouse::warehouse::api::{
     Day, ListSqlReports, NoteUpkeep, ReadWarehouse, RunSqlReport, WarehouseId, WarehouseSettings,
 };
 
-use crate::bucket::{Bucket, File};
-use crate::erased::Erased;
+use crate::bucket::{DayFile, WarehouseBucket};
+use crate::erased::ErasedAccountCache;
 use crate::event::actor_of;
 use crate::identity::ErasedIds;
 use crate::parquet_io::{Cell, Table};
-use crate::part::Running;
+use crate::part::WarehouseNode;
 use crate::snapshot::SNAPSHOTS;
 use crate::{handles, identity, results};
 
@@ -21,7 +21,7 @@ use crate::{handles, identity, results};
 const ERASURE_MARK: &str = "identities/_ERASED";
 
 pub(crate) async fn run_if_due(
-    running: &Running,
+    running: &WarehouseNode,
     settings: &WarehouseSettings,
 ) -> Result<(), Problem> {
     let view = running.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
@@ -84,16 +84,16 @@ pub(crate) async fn run_if_due(
 }
 
 /// When the last erasure ended, in microseconds; 0 if there was none.
-pub(crate) async fn last_erasure(bucket: &Bucket<'_>) -> Result<u64, Problem> {
+pub(crate) async fn last_erasure(bucket: &WarehouseBucket<'_>) -> Result<u64, Problem> {
     Ok(bucket.page(ERASURE_MARK, None).await?.objects.first().map_or(0, |it| it.modified_at.0))
 }
 
 /// Results outlive their snapshots, and are then not computed again. So handles leave their `folders` first, while the other
 /// files tell which.
 async fn erase_handles(
-    bucket: &Bucket<'_>,
-    files: &[File],
-    erased: &Erased,
+    bucket: &WarehouseBucket<'_>,
+    files: &[DayFile],
+    erased: &ErasedAccountCache,
     folders: &[String],
 ) -> Result<(), Problem> {
     let gone = Arc::new(handles::of_erased(bucket, files, erased).await?);
@@ -106,9 +106,9 @@ async fn erase_handles(
 }
 
 async fn erase_from(
-    bucket: &Bucket<'_>,
-    files: &[File],
-    erased: &Arc<Erased>,
+    bucket: &WarehouseBucket<'_>,
+    files: &[DayFile],
+    erased: &Arc<ErasedAccountCache>,
     ids: &Arc<ErasedIds>,
 ) -> Result<(), Problem> {
     for file in files {
@@ -119,7 +119,7 @@ async fn erase_from(
 }
 
 /// Removes the rows of deleted accounts and of `ids`, and blanks the accounts in the rows of others. Returns whether there were any.
-fn erase(key: &str, table: &mut Table, erased: &Erased, ids: &ErasedIds) -> bool {
+fn erase(key: &str, table: &mut Table, erased: &ErasedAccountCache, ids: &ErasedIds) -> bool {
     let is_erased = |id: &str| ids.persons.contains(id) || erased.find(id).is_some();
     let user = table.columns.iter().position(|it| it.0 == "user_id");
     // The id of a product can be any text, which means something else in another column.
@@ -157,8 +157,8 @@ fn remove(table: &mut Table, is_removed: impl Fn(&[Cell]) -> bool) -> bool {
 
 /// Rewrites a file if `change` says that it has changed its table.
 async fn edit(
-    bucket: &Bucket<'_>,
-    file: &File,
+    bucket: &WarehouseBucket<'_>,
+    file: &DayFile,
     change: impl FnOnce(&mut Table) -> bool + Send + 'static,
 ) -> Result<(), Problem> {
     let key = &file.object.key;

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, Write};
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
-use client::operate::asking::Asking;
+use client::operate::asking::ClientOptions;
 use client::operate::progress::{hint, print};
 use client::operate::table::escaped;
 use entity::Route;
@@ -58,7 +58,7 @@ impl<'a> RouteVerb<'a> {
             }
             command = command.arg(flag);
         }
-        command = Asking::augment_args(command.args(self.own_flags()));
+        command = ClientOptions::augment_args(command.args(self.own_flags()));
         if self.route.access == Access::Account {
             let refuse = |_: &str| Err::<std::path::PathBuf, _>("it takes the token of an account");
             command = command
@@ -102,7 +102,7 @@ impl<'a> RouteVerb<'a> {
 
     /// Calls the route, and prints its reply.
     pub(crate) async fn run(&self, given: &ArgMatches) -> Result<(), BoxError> {
-        let (asking, mut fields) = (Asking::from_arg_matches(given)?, self.fields(given)?);
+        let (asking, mut fields) = (ClientOptions::from_arg_matches(given)?, self.fields(given)?);
         if self.route.access == Access::Account {
             asking.connect_as_account()?;
         }
@@ -180,7 +180,12 @@ impl<'a> RouteVerb<'a> {
         })
     }
 
-    async fn send(&self, asking: &Asking, path: &str, fields: &Value) -> Result<Value, BoxError> {
+    async fn send(
+        &self,
+        asking: &ClientOptions,
+        path: &str,
+        fields: &Value,
+    ) -> Result<Value, BoxError> {
         let (mut path, has_body) = (path.to_owned(), self.route.method.has_body());
         let query = fields.as_object().into_iter().flatten();
         for (name, value) in query.filter(|it| !has_body && !it.1.is_null()) {

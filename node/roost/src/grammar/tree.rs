@@ -17,19 +17,19 @@ use super::route_verb::RouteVerb;
 const CONNECTION: [&str; 4] = ["to", "ca_file", "token_file", "config"];
 
 /// The commands of a program in the grammar `NOUN VERB`.
-pub(crate) struct Tree<'a> {
+pub(crate) struct CommandTree<'a> {
     pub(crate) definition: Command,
     /// By noun and verb. The verbs that a command defines itself are not among them.
-    pub(crate) actions: BTreeMap<(&'a str, String), Action<'a>>,
+    pub(crate) actions: BTreeMap<(&'a str, String), VerbAction<'a>>,
 }
 
 /// What runs a verb.
-pub(crate) enum Action<'a> {
+pub(crate) enum VerbAction<'a> {
     Plugin(&'a Subcommands),
     Route(RouteVerb<'a>),
 }
 
-impl<'a> Tree<'a> {
+impl<'a> CommandTree<'a> {
     /// Adds the nouns to the `commands`, with the `verbs` of plugins and those whose routes the `services` have.
     pub(crate) fn new(
         root: Command,
@@ -85,10 +85,10 @@ fn verbs_of<'a>(
     program: &str,
     verbs: &'a [(&'static str, Subcommands)],
     services: &'a [Service],
-) -> Vec<(Command, Action<'a>)> {
+) -> Vec<(Command, VerbAction<'a>)> {
     let mut all = Vec::new();
     for (_, own) in verbs.iter().filter(|it| it.0 == noun.name) {
-        all.extend((own.define)().into_iter().map(|it| (it, Action::Plugin(own))));
+        all.extend((own.define)().into_iter().map(|it| (it, VerbAction::Plugin(own))));
     }
     for verb in noun.verbs {
         let wanted = verb.route.split_once(' ');
@@ -101,7 +101,7 @@ fn verbs_of<'a>(
         if let Some(about) = verb.about {
             defined = defined.about(about).long_about(None);
         }
-        all.push((defined, Action::Route(route)));
+        all.push((defined, VerbAction::Route(route)));
     }
     let list = all.iter().position(|it| it.0.get_name() == "list");
     all.rotate_left(list.unwrap_or_default());

@@ -1,7 +1,7 @@
 //! tus 1.0, request by request.
 
 use actors::accounts::api::UserId;
-use actors::media::api::{BUCKET, FileId, Stored};
+use actors::media::api::{BUCKET, FileId, FileObject};
 use actors::objects::api::{
     BeginUpload, JoinUpload, ListParts, ListUploads, ObjectHeaders, ObjectPlace, StorageId,
     TextPair, UploadId,
@@ -190,7 +190,7 @@ async fn an_interrupted_concatenation_is_completed_unless_a_part_is_missing() {
             upload,
             place: ObjectPlace {
                 bucket: BUCKET.to_owned(),
-                key: Stored::Upload.key(FileId(upload.0)),
+                key: FileObject::Upload.key(FileId(upload.0)),
             },
             headers: ObjectHeaders::default(),
             metadata: metadata.map(|it| TextPair { name: it.0.into(), text: it.1.into() }).into(),

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use rig::{Rig, ask, quick};
 use search::search::index::{ANALYSIS, Hits, IndexQuery};
 use search_view::SearchView;
-use search_view::port::{Batch, Checkpoints, Edit, Index, ShardFilter};
+use search_view::port::{Checkpoints, IndexBatch, IndexEdit, SearchEngineIndex, ShardFilter};
 use search_view::scan::ScanIndex;
 use serde_json::json;
 use tasks::Shared;
@@ -29,7 +29,7 @@ struct Engine {
 }
 
 #[async_trait]
-impl Index for Engine {
+impl SearchEngineIndex for Engine {
     fn is_shared(&self) -> bool {
         false
     }
@@ -46,11 +46,11 @@ impl Index for Engine {
         Ok(())
     }
 
-    async fn write(&self, mut batch: Batch) -> io::Result<()> {
+    async fn write(&self, mut batch: IndexBatch) -> io::Result<()> {
         if self.reopened_at.with(|it| it.is_empty()) {
             batch.checkpoints.values_mut().flatten().for_each(|it| it.analysis = None);
             for change in &mut batch.changes {
-                if let Edit::Put(_, document) = &mut change.edit {
+                if let IndexEdit::Put(_, document) = &mut change.edit {
                     document.text = document.text.split(' ').take(1).collect();
                 }
             }

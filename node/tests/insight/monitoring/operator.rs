@@ -7,7 +7,7 @@ use config::Config;
 use rig::{Answer, Rig, ask, quick};
 use senders::sink::{Received, Reply, Sink};
 use serde_json::Value;
-use tasks::{Drift, NodeContext};
+use tasks::{ClockDrift, NodeContext};
 use testkit::{TIMEOUT, folder, matching};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
@@ -34,7 +34,7 @@ impl Webhook {
             };
             sender.send((reply.status, request)).ok().map(|()| reply)
         };
-        let sink = Sink::start(&NodeContext::new(0, Drift::default()), answer).await;
+        let sink = Sink::start(&NodeContext::new(0, ClockDrift::default()), answer).await;
         Self { sink: sink.expect("a port is free"), status, requests }
     }
 

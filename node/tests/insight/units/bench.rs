@@ -28,7 +28,7 @@ mod progress {
     use std::sync::mpsc::{Receiver, Sender, channel};
     use std::time::Duration;
 
-    use bench::progress::Progress;
+    use bench::progress::BenchProgress;
     use indicatif::{ProgressDrawTarget, TermLike};
     use tokio::time::Instant;
 
@@ -74,9 +74,9 @@ mod progress {
         }
     }
 
-    fn paper() -> (Progress, Receiver<String>) {
+    fn paper() -> (BenchProgress, Receiver<String>) {
         let (sender, drawn) = channel();
-        (Progress::on(ProgressDrawTarget::term_like(Box::new(Paper(sender)))), drawn)
+        (BenchProgress::on(ProgressDrawTarget::term_like(Box::new(Paper(sender)))), drawn)
     }
 
     #[test]
@@ -101,7 +101,7 @@ mod progress {
     #[tokio::test(start_paused = true)]
     async fn a_sleep_lasts_as_long_as_it_should_whether_or_not_it_is_drawn() {
         let (progress, drawn) = paper();
-        for progress in [progress, Progress::hidden()] {
+        for progress in [progress, BenchProgress::hidden()] {
             let began = Instant::now();
             progress.sleep("measuring", Duration::from_millis(1_050)).await;
             assert_eq!(began.elapsed(), Duration::from_millis(1_050));
@@ -112,8 +112,8 @@ mod progress {
 
 mod failover {
     use bench::figure::Figure;
-    use bench::served::failover::{Seen, figures};
-    use bench::served::way::Outcome;
+    use bench::served::failover::{FailoverObservations, figures};
+    use bench::served::way::ProbeOutcome;
     use cluster::slots::ShardId;
     use tokio::time::Instant;
 
@@ -123,16 +123,20 @@ mod failover {
 
     #[test]
     fn errors_and_refusals_are_figures_of_their_own_and_are_said_if_there_are_none() {
-        let calm = figures(&[], &[Seen::new(ShardId(1), 1)]).unwrap();
+        let calm = figures(&[], &[FailoverObservations::new(ShardId(1), 1)]).unwrap();
         assert_eq!(value(&calm, "errors", ""), Some(0.0));
         assert_eq!(value(&calm, "refused", ""), Some(0.0));
 
-        let mut seen = [Seen::new(ShardId(1), 1), Seen::new(ShardId(1), 2)];
+        let mut seen =
+            [FailoverObservations::new(ShardId(1), 1), FailoverObservations::new(ShardId(1), 2)];
         for it in &mut seen {
-            assert_eq!(it.hear(Outcome::Again("timeout".to_owned())), Err("timeout".to_owned()));
+            assert_eq!(
+                it.hear(ProbeOutcome::Again("timeout".to_owned())),
+                Err("timeout".to_owned())
+            );
         }
-        assert!(seen[0].hear(Outcome::Again("shard_moved".to_owned())).is_err());
-        assert!(seen[1].hear(Outcome::Refused("forbidden".to_owned())).is_err());
+        assert!(seen[0].hear(ProbeOutcome::Again("shard_moved".to_owned())).is_err());
+        assert!(seen[1].hear(ProbeOutcome::Refused("forbidden".to_owned())).is_err());
         let outcome = figures(&[], &seen).unwrap();
         let cases = [
             ("errors", "", 3.0),
@@ -148,11 +152,11 @@ mod failover {
 
     #[test]
     fn a_write_that_counts_less_is_lost_and_one_that_counts_more_is_a_duplicate() {
-        let mut seen = Seen::new(ShardId(1), 7);
+        let mut seen = FailoverObservations::new(ShardId(1), 7);
         for (counted, lost, duplicates) in [(1, 0, 0), (1, 1, 0), (5, 1, 2)] {
             let write = seen.next();
             assert_eq!(write.key, format!("7-{}", seen.acknowledged.len() + 1));
-            assert_eq!(seen.hear(Outcome::Done(counted)), Ok(counted));
+            assert_eq!(seen.hear(ProbeOutcome::Done(counted)), Ok(counted));
             seen.check(counted);
             seen.acknowledged.push((Instant::now(), Instant::now()));
             assert_eq!((seen.lost, seen.duplicates), (lost, duplicates));
@@ -197,7 +201,7 @@ mod pace {
     use std::sync::Arc;
     use std::time::Duration;
 
-    use bench::served::pace::Pace;
+    use bench::served::pace::SendSchedule;
     use tokio::task::JoinSet;
     use tokio::time::{Instant, sleep};
 
@@ -205,7 +209,7 @@ mod pace {
 
     #[tokio::test(start_paused = true)]
     async fn what_was_due_is_sent_late_rather_than_never() {
-        let pace = Pace::new(Some(10), Duration::ZERO, 1_000 * MILLI);
+        let pace = SendSchedule::new(Some(10), Duration::ZERO, 1_000 * MILLI);
         let begin = pace.measured().start;
         sleep(5_000 * MILLI).await;
         for number in 0..10 {
@@ -219,7 +223,7 @@ mod pace {
 
     #[tokio::test(start_paused = true)]
     async fn what_nobody_was_free_to_send_is_missed() {
-        let pace = Arc::new(Pace::new(Some(10), 500 * MILLI, 1_000 * MILLI));
+        let pace = Arc::new(SendSchedule::new(Some(10), 500 * MILLI, 1_000 * MILLI));
         let begin = pace.measured().start - 500 * MILLI;
         let sends = Arc::clone(&pace);
         let mut clients = JoinSet::new();
@@ -239,7 +243,7 @@ mod pace {
 
     #[tokio::test(start_paused = true)]
     async fn commands_due_after_the_stop_are_not_sent() {
-        let pace = Pace::new(Some(10), Duration::ZERO, 60_000 * MILLI);
+        let pace = SendSchedule::new(Some(10), Duration::ZERO, 60_000 * MILLI);
         sleep(250 * MILLI).await;
         pace.stop();
         let mut sent = 0;
@@ -251,7 +255,7 @@ mod pace {
 
     #[tokio::test(start_paused = true)]
     async fn without_a_rate_clients_send_in_a_closed_loop() {
-        let pace = Pace::new(None, 500 * MILLI, 1_000 * MILLI);
+        let pace = SendSchedule::new(None, 500 * MILLI, 1_000 * MILLI);
         let (mut sent, mut counted) = (0, 0);
         while let Some(due) = pace.due().await {
             sleep(400 * MILLI).await;
@@ -267,7 +271,7 @@ mod pace {
 mod phases {
     use std::time::Duration;
 
-    use bench::served::phases::{Sample, pause};
+    use bench::served::phases::{WriteSample, pause};
     use cluster::slots::ShardId;
     use tokio::time::Instant;
 
@@ -284,8 +288,12 @@ mod phases {
             (&[], 100),
         ];
         for (ends, expected) in cases {
-            let sample =
-                |ms: &u64| Sample { shard: ShardId(1), due: begin, ended: at(*ms), error: None };
+            let sample = |ms: &u64| WriteSample {
+                shard: ShardId(1),
+                due: begin,
+                ended: at(*ms),
+                error: None,
+            };
             let samples: Vec<_> = ends.iter().map(sample).collect();
             let pause = pause(&samples, ShardId(1), &(at(100)..at(200)));
             assert_eq!(pause, Duration::from_millis(expected), "{ends:?}");

@@ -3,11 +3,12 @@
 //! Covers: `client`.
 
 mod access {
-    use client::access::{Access, Role};
+    use client::access::{ClusterAccess, LoginRole};
 
     #[test]
     fn a_credential_without_an_address_is_for_this_machine() {
-        let access = Access::find(Role::Operator, &[], None, Some("hidden".to_owned())).unwrap();
+        let access =
+            ClusterAccess::find(LoginRole::Operator, &[], None, Some("hidden".to_owned())).unwrap();
         assert_eq!(format!("{access:?}"), r#"Access { to: ["http://127.0.0.1:8080"], .. }"#);
     }
 }

@@ -66,19 +66,19 @@ mod edge_cache {
     use boot::world;
     use http_body_util::BodyExt;
     use proxy::edge_cache::within;
-    use proxy::http_cache::{Cache, Setup};
+    use proxy::http_cache::{HttpCache, HttpCacheConfig};
 
     #[tokio::test]
     async fn responses_of_functions_are_cached() {
         #[expect(clippy::disallowed_methods, reason = "there is no node")]
         let spawn = |task| drop(tokio::spawn(task));
-        let setup = Setup {
+        let setup = HttpCacheConfig {
             memory_bytes_max: 1 << 20,
             disk: None,
             clock: Arc::new(world::wall),
             spawn: Arc::new(spawn),
         };
-        let cache = Cache::open(setup).unwrap();
+        let cache = HttpCache::open(setup).unwrap();
         let origin = async |request: Request| {
             let response = Response::builder().header(CACHE_CONTROL, "max-age=60");
             response.body(AxumBody::from(request.uri().path().to_owned())).unwrap()
@@ -185,7 +185,7 @@ mod settings {
 mod shared_invalidations {
     use entity::Offset;
     use proxy::http_cache::Purge;
-    use proxy::shared::invalidations::Invalidations;
+    use proxy::shared::invalidations::KnownInvalidations;
 
     #[test]
     fn entries_are_invalid_if_a_later_purge_concerns_them_or_is_unknown() {
@@ -201,7 +201,7 @@ mod shared_invalidations {
             (vec![tag(7, "b"), tag(8, "b")], 9),
         ];
         for (history, expected) in cases {
-            let mut known = Invalidations::new();
+            let mut known = KnownInvalidations::new();
             known.resume(Offset(9), &history);
             let first = (0..=9).find(|it| !known.is_purged(Offset(*it), "/a", &["a".to_owned()]));
             assert_eq!((first, known.position()), (Some(expected), Some(Offset(9))), "{history:?}");
@@ -211,7 +211,7 @@ mod shared_invalidations {
 
 mod shared_settings {
     use config::Config;
-    use proxy::shared::settings::{SECTION, Server};
+    use proxy::shared::settings::{SECTION, SharedCacheServer};
 
     #[test]
     fn settings_are_checked_and_no_password_is_shown() {
@@ -228,7 +228,8 @@ mod shared_settings {
         ];
         for (name, value, expected) in cases {
             let config = Config::default().with(SECTION.name, "url", "redis://:hunter2@127.0.0.1");
-            let read = format!("{:?}", Server::read(&config.with(SECTION.name, name, value)));
+            let read =
+                format!("{:?}", SharedCacheServer::read(&config.with(SECTION.name, name, value)));
             assert!(read.contains(expected) && !read.contains("hunter2"), "{value}: {read}");
         }
     }
@@ -236,11 +237,12 @@ mod shared_settings {
 
 mod shared_slot {
     use boot::secret::Secret;
-    use proxy::shared::slot::Slots;
+    use proxy::shared::slot::SlotDeriver;
 
     #[test]
     fn a_value_belongs_to_one_label_and_one_secret() {
-        let (ours, theirs) = (Slots::of(&Secret::random()), Slots::of(&Secret::random()));
+        let (ours, theirs) =
+            (SlotDeriver::of(&Secret::random()), SlotDeriver::of(&Secret::random()));
         let sealed = ours.get("a").seal(b"value".to_vec());
         assert_eq!(ours.get("a").open(&mut sealed.clone()), Some(&b"value"[..]));
         for other in [ours.get("b"), theirs.get("a")] {
@@ -262,11 +264,11 @@ mod spool {
     use std::sync::Arc;
 
     use axum::body::Body;
-    use proxy::spool::{BLOCK_BYTES, Spool, SpoolSpace, Usage};
+    use proxy::spool::{BLOCK_BYTES, Spool, SpoolSpace, SpoolUsage};
     use tasks::Shared;
 
     fn space(free_bytes_min: u64) -> Arc<SpoolSpace> {
-        let usage = Shared::new(Usage { free_blocks: 8, held_blocks: BTreeMap::new() });
+        let usage = Shared::new(SpoolUsage { free_blocks: 8, held_blocks: BTreeMap::new() });
         Arc::new(SpoolSpace { folder: std::env::temp_dir(), free_bytes_min, usage })
     }
 

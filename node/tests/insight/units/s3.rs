@@ -92,7 +92,7 @@ mod fields {
 }
 
 mod public {
-    use s3::public::Policy;
+    use s3::public::PublicReadPolicy;
     use serde_json::json;
 
     #[test]
@@ -112,7 +112,8 @@ mod public {
         for (name, value, expected) in cases {
             let mut statement = json!({"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/*"});
             statement[name] = value;
-            let error = Policy::read(&json!({"Statement": statement}).to_string(), "site").err();
+            let error =
+                PublicReadPolicy::read(&json!({"Statement": statement}).to_string(), "site").err();
             assert_eq!(error.as_ref().map(|it| it.code().as_str()), expected, "{statement}");
         }
     }

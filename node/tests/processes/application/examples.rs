@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Write;
 use std::path::PathBuf;
 
-use testkit::local_cluster::{Process, command};
+use testkit::local_cluster::{OwnedProcess, command};
 use testkit::{ROOT, matching, program, tool, wait_until};
 
 use super::transcript;
@@ -52,7 +52,7 @@ fn players_on_two_nodes_finish_a_game() {
 
 /// The terminal client of the game, under the name of its node.
 struct Player {
-    process: Process,
+    process: OwnedProcess,
     screen: PathBuf,
 }
 
@@ -62,7 +62,7 @@ impl Player {
             (command("node"), cluster.dev.folder.join(format!("{node}.screen")));
         play.arg(format!("{ROOT}/actors/examples/game-room/play.cjs")).env("NODE_PATH", modules);
         play.args(["lobby", node, &cluster.url(node).replace("http://", "")]);
-        Self { process: Process::start(&mut play, &screen).expect("it starts"), screen }
+        Self { process: OwnedProcess::start(&mut play, &screen).expect("it starts"), screen }
     }
 
     fn plays(&mut self, cell: u8) {

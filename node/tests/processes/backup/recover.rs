@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
-use testkit::local_cluster::{Process, SMALL, command};
+use testkit::local_cluster::{OwnedProcess, SMALL, command};
 use testkit::{program, wait_until};
 
 use super::restore::{alone, files, flip, lose};
@@ -55,7 +55,7 @@ fn the_newest_sound_copies_are_recovered_and_no_source_changes() {
 
     let line = "early late --to target";
     let killed =
-        Process::start(&mut recovery(&machines, line), &machines.folder.join("killed.log"));
+        OwnedProcess::start(&mut recovery(&machines, line), &machines.folder.join("killed.log"));
     wait_until("it writes", || machines.folder.join("target/rows").exists());
     drop(killed.unwrap());
     // The next attempt is killed as soon as it has founded the cluster.
@@ -63,8 +63,10 @@ fn the_newest_sound_copies_are_recovered_and_no_source_changes() {
     let line = format!(
         "{line} --start --cluster restored --name a --data a --secret-file secret --bind {bind} --listen 127.0.0.1:0"
     );
-    let killed =
-        Process::start(recovery(&machines, &line).envs(SMALL), &machines.folder.join("killed.log"));
+    let killed = OwnedProcess::start(
+        recovery(&machines, &line).envs(SMALL),
+        &machines.folder.join("killed.log"),
+    );
     wait_until("it founds", || machines.folder.join("a/log").exists());
     drop(killed.unwrap());
     assert_refused(&machines, &line, "restore_cluster_exists");

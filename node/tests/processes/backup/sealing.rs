@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use actors::accounts::totp::{TotpKey, step};
-use boot::assembly::Stamp;
+use boot::assembly::DataDirIdentity;
 use boot::world;
 use data_encoding::BASE32_NOPAD;
 use entity::{Id, Key, Release};
@@ -148,7 +148,7 @@ impl Issued {
 fn of_previous_release() -> Machines {
     let mut machines = Machines::without_nodes("sealing");
     let data = machines.folder.join("a");
-    let mut stamp = Stamp::check(&data, "roost", "a", 1).expect("the folder is new");
+    let mut stamp = DataDirIdentity::check(&data, "roost", "a", 1).expect("the folder is new");
     let founder = json!({
         "name": "a", "disk": stamp.disk, "zone": "", "weight": 100, "release": Release::OLDEST.0,
         "address": format!("{}:17400", host('a')),

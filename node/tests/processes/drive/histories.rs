@@ -16,7 +16,7 @@ use std::thread::sleep;
 
 use serde_json::json;
 use testkit::http::ask;
-use testkit::local_cluster::{Process, Signal, command};
+use testkit::local_cluster::{OwnedProcess, Signal, command};
 use testkit::{TIMEOUT, by_day_or_night, folder, program, variable, wait_until};
 use workload::chance::Rng;
 
@@ -330,16 +330,16 @@ impl History {
         }
     }
 
-    fn sync(&self, device: u64, node: SocketAddr) -> io::Result<Process> {
+    fn sync(&self, device: u64, node: SocketAddr) -> io::Result<OwnedProcess> {
         self.start(device, node, &[])
     }
 
-    fn start(&self, device: u64, node: SocketAddr, flags: &[&str]) -> io::Result<Process> {
+    fn start(&self, device: u64, node: SocketAddr, flags: &[&str]) -> io::Result<OwnedProcess> {
         self.note(&format!("device {device} starts with {:?}", texts(&self.root(device))?))?;
         let mut roost = command(program("roost"));
         roost.current_dir(&self.home).arg("sync").arg(self.root(device)).args(flags);
         roost.args(["--allow-deletes", "--to", &format!("http://{node}")]);
-        Process::start(&mut roost, &self.home.join("log"))
+        OwnedProcess::start(&mut roost, &self.home.join("log"))
     }
 
     fn root(&self, device: u64) -> PathBuf {

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use std::thread::sleep;
 
 use actors::drive::api::BlockHash;
-use testkit::local_cluster::Process;
+use testkit::local_cluster::OwnedProcess;
 use testkit::program;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
@@ -76,7 +76,7 @@ fn two_folders_end_equal_while_clients_and_nodes_are_killed() {
             "--to",
             &urls.join(","),
         ]);
-        command.stdout(Stdio::null()).spawn().map(Process).expect("it starts")
+        command.stdout(Stdio::null()).spawn().map(OwnedProcess).expect("it starts")
     };
 
     for round in 0..ROUNDS {

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::thread::{Builder, JoinHandle};
 
-use testkit::{Scans, flat_jpeg, wait_until};
+use testkit::{JpegScanLayout, flat_jpeg, wait_until};
 
 use super::user::User;
 use crate::machines::{Machines, url};
@@ -59,7 +59,8 @@ impl Traffic {
         let picture = machines.folder.join("picture.jpg");
         // Too long to be stored in a row.
         let comment = testkit::jpeg_segment(0xfe, &vec![b'-'; 20_000]);
-        fs::write(&picture, flat_jpeg((64, 64), &[(1, 128)], Scans::One, &comment)).expect("ours");
+        fs::write(&picture, flat_jpeg((64, 64), &[(1, 128)], JpegScanLayout::One, &comment))
+            .expect("ours");
         let (balancer, is_over, threads) = Default::default();
         let mut traffic =
             Self { balancer, picture: picture.display().to_string(), is_over, threads };

@@ -1,7 +1,7 @@
 //! What one node has rendered, the other finds, for callers who may see it.
 
 use serde_json::{Value, json};
-use testkit::{Scans, flat_jpeg, media_worker, wait_until};
+use testkit::{JpegScanLayout, flat_jpeg, media_worker, wait_until};
 
 use super::server::Redis;
 use super::site::Site;
@@ -33,7 +33,7 @@ fn pictures_are_rendered_once_and_access_is_checked() {
     let ann = call(&site, "Accept: */*", "POST /v2/accounts", &account);
     let (user, token) =
         (text(&ann["user"]), format!("Authorization: Bearer {}", text(&ann["token"])));
-    let photo = flat_jpeg((64, 64), &[(1, 90), (1, 100), (1, 150)], Scans::One, &[]);
+    let photo = flat_jpeg((64, 64), &[(1, 90), (1, 100), (1, 150)], JpegScanLayout::One, &[]);
     let uploaded = site.api("n1", "POST /files/upload?name=a.jpg", &[&token], &photo);
     let file = text(&uploaded.json()["file"]);
     let own = format!("/v2/me/files/{file}");

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use rcgen::generate_simple_self_signed;
 use redis::{Client, Cmd, FromRedisValue, RedisResult, cmd};
-use testkit::local_cluster::{Process, Signal, command};
+use testkit::local_cluster::{OwnedProcess, Signal, command};
 use testkit::{folder, tool, wait_until};
 
 use crate::machines::host;
@@ -20,7 +20,7 @@ pub(super) struct Redis {
     program: String,
     /// Has the files `password` and `cert.pem`.
     pub(super) folder: PathBuf,
-    child: Option<Process>,
+    child: Option<OwnedProcess>,
 }
 
 impl Redis {
@@ -59,7 +59,8 @@ impl Redis {
         command.args(["--bind", &host('a'), "--port", PORT, "--requirepass", PASSWORD]);
         command.args(["--tls-port", TLS_PORT, "--tls-auth-clients", "no", "--save", ""]);
         command.args(["--tls-cert-file", "cert.pem", "--tls-key-file", "key.pem"]);
-        let child = Process::start(command.current_dir(&self.folder), &self.folder.join("log"));
+        let child =
+            OwnedProcess::start(command.current_dir(&self.folder), &self.folder.join("log"));
         self.child = Some(child.expect("it starts"));
         wait_until("redis-server answers", || attempt::<u64>(&cmd("DBSIZE")).is_ok());
     }

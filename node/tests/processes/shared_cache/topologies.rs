@@ -3,7 +3,7 @@
 use std::fs;
 
 use redis::{Client, FromRedisValue, RedisResult, cmd};
-use testkit::local_cluster::{Process, command};
+use testkit::local_cluster::{OwnedProcess, command};
 use testkit::{folder, tool, wait_until};
 
 use super::site::Site;
@@ -12,7 +12,7 @@ use crate::machines::host;
 /// A `redis-server` with a configuration file. It ends with the test.
 struct Member {
     url: String,
-    _child: Process,
+    _child: OwnedProcess,
 }
 
 impl Member {
@@ -22,7 +22,7 @@ impl Member {
         let text = format!("bind {host}\nport {port}\nprotected-mode no\n{settings}\n");
         fs::write(folder.join("redis.conf"), text).expect("it is ours");
         command.arg("./redis.conf").args(settings.starts_with("sentinel").then_some("--sentinel"));
-        let child = Process::start(command.current_dir(&folder), &folder.join("log"));
+        let child = OwnedProcess::start(command.current_dir(&folder), &folder.join("log"));
         let member =
             Self { url: format!("redis://{host}:{port}"), _child: child.expect("it starts") };
         wait_until("redis-server answers", || member.attempt::<()>("PING").is_ok());

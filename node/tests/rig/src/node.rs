@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::{Builder, JoinHandle};
 
 use ::runtime::client::Client;
-use boot::assembly::{Founder, Founding, Stamp};
+use boot::assembly::{DataDirIdentity, Founder, FoundingParameters};
 use boot::secret::Secret;
 use config::Config;
 use entity::{Release, Service};
@@ -14,7 +14,7 @@ use gateway::Server;
 use gateway::part::Part;
 use roost::{App, Plugin};
 use serde_json::json;
-use server::launch::Serving;
+use server::launch::ServingNode;
 use testkit::http::{Answer, Ask, ask, exchange};
 use testkit::{folder, matching, until, wait_until};
 use tokio::runtime;
@@ -100,12 +100,13 @@ impl Rig {
         let bind = UdpSocket::bind(config.bind).and_then(|it| it.local_addr());
         let config = Config { bind: bind.expect("a port is free"), ..with_folder(config) };
         let Config { data, cluster, name, zone, weight, shards, copies, .. } = config.clone();
-        let mut stamp = Stamp::check(&data, &cluster, &name, 1).expect("the folder is new");
+        let mut stamp =
+            DataDirIdentity::check(&data, &cluster, &name, 1).expect("the folder is new");
         let (disk, address) = (stamp.disk.clone(), config.bind.to_string());
         let founders =
             vec![Founder { name, disk, zone, weight, address, release: Release::OLDEST.0 }];
         stamp
-            .settle(&data, 1, Some(Founding { shards, copies, founders, restore: None }))
+            .settle(&data, 1, Some(FoundingParameters { shards, copies, founders, restore: None }))
             .expect("it is ours");
         let rig = Self::in_folder(config, node::app()).await;
         let roster = || rig.client.router().roster();
@@ -224,9 +225,9 @@ fn run(
     let runtime = runtime.expect("the system has threads");
     let server = runtime.block_on(async { Server::bind(config) }).expect("it listens");
     let address = server.address().expect("it is bound");
-    let begin = server::launch::Begin { restore: None, waits: &|what| panic!("{what}") };
+    let begin = server::launch::StartMode { restore: None, waits: &|what| panic!("{what}") };
     let program = app.program().expect("its plugins fit together");
-    let serving = Serving::start(config, &Secret::random(), program, begin);
+    let serving = ServingNode::start(config, &Secret::random(), program, begin);
     let serving = serving.expect("it starts");
     server.certificates().set(serving.certificates());
     runtime.block_on(async {

@@ -5,16 +5,16 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use boot::world::Cores;
+use boot::world::MachineCpuTime;
 use clap::{Args, Parser, Subcommand};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use raft::timing::Timing;
 
-use super::executor::{self, Load};
+use super::executor::{self, ExecutorBenchConfig};
 use super::figure::{Figure, heading};
 use super::import::Import;
-use super::progress::Progress;
+use super::progress::BenchProgress;
 use super::push::Push;
 use super::served::ServedError;
 use super::served::backup::Backup;
@@ -119,14 +119,14 @@ enum What {
     #[command(after_help = OF_EXECUTOR)]
     Executor {
         /// Number of commands to measure.
-        #[arg(long, value_name = "NUMBER", default_value_t = Load::default().commands)]
+        #[arg(long, value_name = "NUMBER", default_value_t = ExecutorBenchConfig::default().commands)]
         commands: u64,
         /// Number of entities that receive the commands, round robin.
-        #[arg(long, value_name = "NUMBER", default_value_t = Load::default().entities,
+        #[arg(long, value_name = "NUMBER", default_value_t = ExecutorBenchConfig::default().entities,
             value_parser = clap::value_parser!(u64).range(1..))]
         entities: u64,
         /// Concurrent commands, 1 to 8192.
-        #[arg(long, value_name = "NUMBER", default_value_t = Load::default().in_flight,
+        #[arg(long, value_name = "NUMBER", default_value_t = ExecutorBenchConfig::default().in_flight,
             value_parser = clap::value_parser!(u16).range(1..=8192))]
         in_flight: u16,
         /// Number of idle entities whose memory is measured; 0 skips this.
@@ -414,14 +414,14 @@ impl Bench {
     /// process. The last figure is what was stolen from the machine meanwhile: with more than a few percent
     /// the others say more about its host.
     async fn measure(&self, what: &What) -> Result<(), Box<dyn Error>> {
-        let progress = if self.json { Progress::hidden() } else { Progress::drawn() };
+        let progress = if self.json { BenchProgress::hidden() } else { BenchProgress::drawn() };
         warnings::show(&progress);
-        let before = Cores::now();
+        let before = MachineCpuTime::now();
         let figures = what.measure(&progress).await;
         progress.clear();
         let mut figures = figures?;
         if let Some(Figure { bench, .. }) = figures.first() {
-            let stolen = Cores::now().stolen_since(before);
+            let stolen = MachineCpuTime::now().stolen_since(before);
             figures.push(Figure::new(bench, "stolen", stolen, "%"));
         }
         Ok(self.print(&figures)?)
@@ -445,7 +445,7 @@ impl Bench {
 }
 
 impl What {
-    async fn measure(&self, progress: &Progress) -> Result<Vec<Figure>, Box<dyn Error>> {
+    async fn measure(&self, progress: &BenchProgress) -> Result<Vec<Figure>, Box<dyn Error>> {
         let served: LocalBoxFuture<'_, Result<_, ServedError>> = match self {
             Self::Backup(backup) => backup.run(progress).boxed_local(),
             Self::Broadcast(broadcast) => broadcast.run(progress).boxed_local(),
@@ -474,7 +474,12 @@ impl What {
             Self::Cluster(cluster) => return Ok(cluster.run()?),
             Self::Executor { commands, entities, in_flight, idle } => {
                 let (commands, entities, in_flight) = (*commands, *entities, *in_flight);
-                let load = Load { commands, entities, in_flight, ..Load::default() };
+                let load = ExecutorBenchConfig {
+                    commands,
+                    entities,
+                    in_flight,
+                    ..ExecutorBenchConfig::default()
+                };
                 let mut figures = executor::run(load);
                 if *idle > 0 {
                     figures.extend(executor::idle(*idle));
@@ -498,7 +503,7 @@ impl Cluster {
             election_max: 7 * heartbeat,
             ..Timing::default()
         };
-        let load = cluster::Load {
+        let load = cluster::ClusterBenchConfig {
             nodes: self.nodes,
             shards: self.shards.unwrap_or(if self.idle { 32 } else { 8 }),
             groups: self.groups,

@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use boot::world::{self, Used};
-use cluster::executor::{Executor, Input, Knobs, Output, Setup};
+use boot::world::{self, TimeUsage};
+use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
 use cluster::memory::MemoryShard;
 use cluster::request::{Answer, Request, Trace, Verb};
-use cluster::sender::{Sender, Sent};
+use cluster::sender::{CommandIdAllocator, PendingCommandId};
 use cluster::slots::{Directory, ShardId};
 use entity::kind::Kind;
 use entity::registry::Registry;
@@ -18,7 +18,7 @@ use super::figure::{Figure, as_float};
 
 /// What is measured.
 #[derive(Clone, Copy, Debug)]
-pub struct Load {
+pub struct ExecutorBenchConfig {
     /// Commands handled before the clock starts.
     pub warm_up: u64,
     /// Commands measured.
@@ -29,7 +29,7 @@ pub struct Load {
     pub in_flight: u16,
 }
 
-impl Default for Load {
+impl Default for ExecutorBenchConfig {
     fn default() -> Self {
         Self { warm_up: 200_000, commands: 4_000_000, entities: 10_000, in_flight: 256 }
     }
@@ -39,12 +39,12 @@ impl Default for Load {
 ///
 /// Each command is what a real one is: looked up by its name, decoded, run as a transaction, its head
 /// encoded, its reply kept for repeats and later acknowledged and removed, all in fenced records.
-pub fn run(load: Load) -> Vec<Figure> {
-    let mut bench = Driver::new(Knobs::default());
-    bench.drive(load.warm_up, load, Asked::Add);
-    let before = Used::now();
-    bench.drive(load.commands, load, Asked::Add);
-    let used = Used::now().since(before);
+pub fn run(load: ExecutorBenchConfig) -> Vec<Figure> {
+    let mut bench = ExecutorDriver::new(ExecutorLimits::default());
+    bench.drive(load.warm_up, load, ExecutorRequestKind::Add);
+    let before = TimeUsage::now();
+    bench.drive(load.commands, load, ExecutorRequestKind::Add);
+    let used = TimeUsage::now().since(before);
     let count = as_float(load.commands);
     vec![
         figure("rate", count / used.wall.as_secs_f64(), "1/s"),
@@ -56,13 +56,14 @@ pub fn run(load: Load) -> Vec<Figure> {
 /// Fills a shard with `count` entities, puts them out of memory, and measures what bringing them back
 /// costs: what is kept for each besides its row in the ledger.
 pub fn idle(count: u64) -> Vec<Figure> {
-    let load = Load { entities: count, ..Load::default() };
-    let mut bench = Driver::new(Knobs { live_max: 1, ..Knobs::default() });
-    bench.drive(count, load, Asked::Add);
+    let load = ExecutorBenchConfig { entities: count, ..ExecutorBenchConfig::default() };
+    let mut bench =
+        ExecutorDriver::new(ExecutorLimits { live_max: 1, ..ExecutorLimits::default() });
+    bench.drive(count, load, ExecutorRequestKind::Add);
     let live_max = usize::try_from(count).expect("entities fit in memory");
-    bench.restart(Knobs { live_max, ..Knobs::default() });
+    bench.restart(ExecutorLimits { live_max, ..ExecutorLimits::default() });
     let before = world::resident_bytes();
-    bench.drive(count, load, Asked::Look);
+    bench.drive(count, load, ExecutorRequestKind::Look);
     let grown = world::resident_bytes().saturating_sub(before);
     let head = as_float(size_of::<Counter>() as u64);
     vec![figure("bytes_per_idle_entity", as_float(grown) / as_float(count) - head, "B")]
@@ -74,30 +75,30 @@ fn figure(metric: &'static str, value: f64, unit: &'static str) -> Figure {
 
 /// What entities are sent.
 #[derive(Clone, Copy, Debug)]
-enum Asked {
+enum ExecutorRequestKind {
     Add,
     Look,
 }
 
-struct Driver {
+struct ExecutorDriver {
     executor: Executor,
     seat: u32,
     memory: MemoryShard,
-    sender: Sender,
+    sender: CommandIdAllocator,
     /// Names of the commands that wait, oldest first.
-    sent: VecDeque<Option<Sent>>,
+    sent: VecDeque<Option<PendingCommandId>>,
     asked: u64,
     answered: u64,
     errors: u64,
 }
 
-impl Driver {
-    fn new(knobs: Knobs) -> Self {
+impl ExecutorDriver {
+    fn new(knobs: ExecutorLimits) -> Self {
         Self {
             executor: Executor::new(setup(knobs)),
             seat: 0,
             memory: MemoryShard::new(),
-            sender: Sender::new(1),
+            sender: CommandIdAllocator::new(1),
             sent: VecDeque::new(),
             asked: 0,
             answered: 0,
@@ -106,12 +107,12 @@ impl Driver {
     }
 
     /// Another executor takes over, with nothing in memory.
-    fn restart(&mut self, knobs: Knobs) {
+    fn restart(&mut self, knobs: ExecutorLimits) {
         self.executor = Executor::new(setup(knobs));
         self.seat += 1;
     }
 
-    fn drive(&mut self, count: u64, load: Load, what: Asked) {
+    fn drive(&mut self, count: u64, load: ExecutorBenchConfig, what: ExecutorRequestKind) {
         let until = self.answered + count;
         while self.answered < until {
             let now = world::now();
@@ -124,18 +125,18 @@ impl Driver {
         }
     }
 
-    fn send(&mut self, now: entity::Time, entities: u64, what: Asked) {
+    fn send(&mut self, now: entity::Time, entities: u64, what: ExecutorRequestKind) {
         self.asked += 1;
         let mut body = Vec::new();
         let (verb, tag) = match what {
-            Asked::Add => {
+            ExecutorRequestKind::Add => {
                 Add { n: 1 }.encode(Release::NEWEST, &mut body);
                 let named = self.sender.name(ShardId(0), now);
                 let (sent, id) = named.expect("fewer wait than a sender may have");
                 self.sent.push_back(Some(sent));
                 (Verb::Command(id), Add::TAG)
             }
-            Asked::Look => {
+            ExecutorRequestKind::Look => {
                 Look {}.encode(Release::NEWEST, &mut body);
                 self.sent.push_back(None);
                 (Verb::Query, Look::TAG)
@@ -144,12 +145,12 @@ impl Driver {
         let to = Address { kind: Counters::TAG, key: (self.asked % entities).to_bytes() };
         let (caller, body, trace) = (Caller::Anyone, body.into(), Trace::default());
         let request = Request { to, caller, verb, tag, body, trace };
-        self.executor.input(Input::Request { ticket: self.asked, request });
+        self.executor.input(ExecutorInput::Request { ticket: self.asked, request });
     }
 
     fn listen(&mut self) {
         while let Some(output) = self.executor.output() {
-            let Output::Answer { answer, .. } = output else { continue };
+            let ExecutorOutput::Answer { answer, .. } = output else { continue };
             self.answered += 1;
             self.errors += u64::from(!matches!(answer, Answer::Outcome(_)));
             // Answers leave in the order of the records that they wait for, and so of the commands.
@@ -160,10 +161,10 @@ impl Driver {
     }
 }
 
-fn setup(knobs: Knobs) -> Setup {
+fn setup(knobs: ExecutorLimits) -> ExecutorSetup {
     let mut registry = Registry::default();
     registry.add::<Counter>();
-    Setup {
+    ExecutorSetup {
         shard: ShardId(0),
         incarnation: 1,
         registry: Arc::new(registry),

@@ -17,11 +17,11 @@ const TIMED: &str = "{prefix}{msg} {wide_bar} {eta}";
 
 /// What a bench does now. Clones draw the same line.
 #[derive(Clone, Debug)]
-pub struct Progress {
+pub struct BenchProgress {
     line: ProgressBar,
 }
 
-impl Progress {
+impl BenchProgress {
     /// Draws on the standard error stream if that is a terminal.
     pub(super) fn drawn() -> Self {
         if !io::stderr().is_terminal() {

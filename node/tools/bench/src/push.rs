@@ -4,16 +4,16 @@ use std::error::Error;
 use std::fs;
 use std::time::Duration;
 
-use boot::world::{self, Used};
+use boot::world::{self, TimeUsage};
 use clap::Args;
 use futures::stream::{StreamExt, iter};
 use senders::sink::{Reply, Sink};
-use senders::{Address, Message, Ports, Senders, Settings, Urgency};
-use tasks::{Drift, NodeContext};
+use senders::{Address, Message, SenderDependencies, Senders, Settings, Urgency};
+use tasks::{ClockDrift, NodeContext};
 
 use super::figure::{Figure, as_float};
-use super::progress::Progress;
-use super::scratch::Scratch;
+use super::progress::BenchProgress;
+use super::scratch::BenchFolder;
 
 /// The public key of a browser: that of the example in RFC 8291, 5.
 const P256DH: &str =
@@ -37,10 +37,13 @@ pub(super) struct Push {
 
 impl Push {
     /// Measures.
-    pub(super) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, Box<dyn Error>> {
-        let context = NodeContext::new(world::chance(), Drift::default());
+    pub(super) async fn run(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<Vec<Figure>, Box<dyn Error>> {
+        let context = NodeContext::new(world::chance(), ClockDrift::default());
         let sink = Sink::start(&context, |_| Some(Reply::status(201))).await?;
-        let scratch = Scratch::new()?;
+        let scratch = BenchFolder::new()?;
         let roots = scratch.path().join("roots.pem");
         fs::write(&roots, &sink.certificate)?;
         let settings = Settings {
@@ -48,7 +51,7 @@ impl Push {
             root_cert_file: roots.display().to_string(),
             ..Settings::default()
         };
-        let ports = Ports::machine(context.clone(), world::now);
+        let ports = SenderDependencies::machine(context.clone(), world::now);
         let senders = Senders::open(&settings, &world::secret(), &ports)?;
         let to = Address::WebPush {
             endpoint: sink.url() + "/browser",
@@ -57,7 +60,7 @@ impl Push {
         };
         let message = message();
         progress.begin(format!("sending {} messages", self.count));
-        let before = Used::by_process();
+        let before = TimeUsage::by_process();
         let (senders, to, message) = (&senders, &to, &message);
         let sent = iter(0..self.count).map(|number| async move {
             senders.send(to, message, &format!("message-{number}")).await.is_ok()
@@ -67,7 +70,7 @@ impl Push {
         while let Some(is_sent) = sent.next().await {
             failed += u64::from(!is_sent);
         }
-        let used = Used::by_process().since(before);
+        let used = TimeUsage::by_process().since(before);
         context.end();
         let count = as_float(self.count);
         let figure = |metric, value, unit| Figure::new("push", metric, value, unit);

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use boot::world::{self, Used};
+use boot::world::{self, TimeUsage};
 use bytes::Bytes;
 use engine::{Applied, Change, Engine, EngineError};
 use engine_fjall::FjallEngine;
@@ -13,7 +13,7 @@ use wal::folder::Folder;
 use wal::{LogError, Write};
 
 use super::figure::{Figure, as_float};
-use super::scratch::Scratch;
+use super::scratch::BenchFolder;
 
 /// Groups that share log and rows.
 const GROUPS: u32 = 32;
@@ -45,16 +45,16 @@ pub enum BenchError {
 ///
 /// [`BenchError`]
 pub fn run(bytes: u64) -> Result<Vec<Figure>, BenchError> {
-    run_in(Scratch::new()?.path(), bytes)
+    run_in(BenchFolder::new()?.path(), bytes)
 }
 
 fn run_in(folder: &Path, bytes: u64) -> Result<Vec<Figure>, BenchError> {
     let (log, rows) = (folder.join("log"), folder.join("rows"));
     write_log(&log, bytes)?;
     write_rows(&rows, bytes)?;
-    let before = (world::resident_bytes(), Used::by_process());
+    let before = (world::resident_bytes(), TimeUsage::by_process());
     let opened = (open_log(&log)?, FjallEngine::open(&rows, engine_fjall::Options::default())?);
-    let used = Used::by_process().since(before.1);
+    let used = TimeUsage::by_process().since(before.1);
     let grown = world::resident_bytes().saturating_sub(before.0);
     let (recovered, engine) = opened;
     let figure = |metric, value, unit| Figure::new("recovery", metric, value, unit);

@@ -7,9 +7,9 @@ use boot::world;
 
 /// A folder of its own. What is in it in the end goes with it.
 #[derive(Debug)]
-pub(super) struct Scratch(PathBuf);
+pub(super) struct BenchFolder(PathBuf);
 
-impl Scratch {
+impl BenchFolder {
     /// An empty one, among the temporary files of this machine.
     pub(super) fn new() -> io::Result<Self> {
         let folder = std::env::temp_dir().join(format!("roost-bench-{:016x}", world::chance()));
@@ -23,7 +23,7 @@ impl Scratch {
     }
 }
 
-impl Drop for Scratch {
+impl Drop for BenchFolder {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.0) {
             tracing::warn!(%error, folder = %self.0.display(), "removing the scratch folder failed");

@@ -4,7 +4,7 @@ use std::{io, process};
 
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::progress::Progress;
+use super::progress::BenchProgress;
 
 /// What shells add to the number of the signal that has ended a process.
 const ENDED_BY_SIGNAL: i32 = 128;
@@ -13,7 +13,7 @@ const ENDED_BY_SIGNAL: i32 = 128;
 /// was started for it.
 pub(super) async fn unless_stopped<T>(
     bench: impl Future<Output = T>,
-    progress: &Progress,
+    progress: &BenchProgress,
 ) -> io::Result<T> {
     let mut interrupted = signal(SignalKind::interrupt())?;
     let mut terminated = signal(SignalKind::terminate())?;

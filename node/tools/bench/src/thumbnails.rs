@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use boot::world::Used;
+use boot::world::TimeUsage;
 use clap::Args;
-use images::{Output, Picture, Shape};
+use images::{Picture, PictureOutputFormat, ResizeSpec};
 
 use crate::figure::Figure;
-use crate::progress::Progress;
-use crate::scratch::Scratch;
+use crate::progress::BenchProgress;
+use crate::scratch::BenchFolder;
 use crate::served::video::used_by_children;
 
 /// Width of a thumbnail, in pixels: that of the size `small`.
@@ -39,10 +39,10 @@ pub(crate) struct Thumbnails {
 
 impl Thumbnails {
     /// Measures both in turns.
-    pub(crate) fn run(&self, progress: &Progress) -> Result<Vec<Figure>, Box<dyn Error>> {
+    pub(crate) fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, Box<dyn Error>> {
         let photo = fs::canonicalize(&self.photo);
         let photo = photo.map_err(|error| format!("{}: {error}", self.photo.display()))?;
-        let scratch = Scratch::new()?;
+        let scratch = BenchFolder::new()?;
         // Under one name, libvips would find the photo in its cache.
         let names: Vec<_> = (0..self.count).map(|it| scratch.path().join(it.to_string())).collect();
         names.iter().try_for_each(|it| symlink(&photo, it))?;
@@ -61,15 +61,16 @@ impl Thumbnails {
 }
 
 fn by_roost(photos: &[PathBuf], to: &Path) -> Result<Duration, Box<dyn Error>> {
-    let before = Used::by_process();
+    let before = TimeUsage::by_process();
     for photo in photos {
         let bytes = fs::read(photo)?;
         fs::write(
             to,
-            Picture::read(&bytes)?.render(Shape::Within { width: WIDTH }, Output::Jpeg)?,
+            Picture::read(&bytes)?
+                .render(ResizeSpec::Within { width: WIDTH }, PictureOutputFormat::Jpeg)?,
         )?;
     }
-    Ok(Used::by_process().since(before).cpu)
+    Ok(TimeUsage::by_process().since(before).cpu)
 }
 
 fn by_vips(photos: &[PathBuf]) -> Result<Duration, Box<dyn Error>> {

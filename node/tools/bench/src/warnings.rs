@@ -2,17 +2,17 @@
 
 use std::io::{self, Write};
 
-use super::progress::Progress;
+use super::progress::BenchProgress;
 
 /// The log filter: only this program's own warnings, not those of its libraries.
 const SHOWN: &str = "node=warn";
 
 /// Shows from now on what goes wrong, without disturbing what is drawn.
-pub(super) fn show(progress: &Progress) {
+pub(super) fn show(progress: &BenchProgress) {
     let progress = progress.clone();
     let lines = tracing_subscriber::fmt()
         .with_env_filter(SHOWN)
-        .with_writer(move || Lines(progress.clone()))
+        .with_writer(move || WarningWriter(progress.clone()))
         .with_ansi(false)
         .with_target(false)
         .without_time();
@@ -21,9 +21,9 @@ pub(super) fn show(progress: &Progress) {
 }
 
 /// Lines beside what is drawn.
-struct Lines(Progress);
+struct WarningWriter(BenchProgress);
 
-impl Write for Lines {
+impl Write for WarningWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.aside(|| io::stderr().write(bytes))
     }

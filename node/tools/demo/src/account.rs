@@ -36,13 +36,13 @@ pub enum DemoError {
 
 /// An account that is logged in.
 #[derive(Debug)]
-pub(crate) struct Account {
+pub(crate) struct DemoAccount {
     api: Api,
     pub(crate) token: String,
     pub(crate) user: String,
 }
 
-impl Account {
+impl DemoAccount {
     pub(crate) async fn register(
         api: &Api,
         operator_token: &str,

@@ -16,5 +16,5 @@ mod systems;
 
 pub use account::{DemoError, PASSWORD};
 pub use play::play;
-pub use script::Script;
-pub use systems::{FIREWALL_RULE, Target};
+pub use script::DemoScript;
+pub use systems::{DemoCluster, FIREWALL_RULE};

@@ -7,9 +7,9 @@ use client::api::{Api, ApiError};
 use futures::future::{try_join_all, try_join3};
 use serde_json::{Value, json};
 
-use crate::account::{Account, DemoError, text};
-use crate::script::{Chat, Person, Post, Script};
-use crate::systems::Target;
+use crate::account::{DemoAccount, DemoError, text};
+use crate::script::{DemoScript, ScriptedChat, ScriptedPost, ScriptedUser};
+use crate::systems::DemoCluster;
 
 /// How long polls take votes, in seconds: the most that is allowed.
 const POLL_SECONDS: u32 = 7 * 24 * 60 * 60;
@@ -18,7 +18,7 @@ const POLL_SECONDS: u32 = 7 * 24 * 60 * 60;
 const WATCHED_MS: u32 = 3_000;
 
 /// The accounts, by handle.
-pub(crate) struct Cast<'a>(pub(crate) BTreeMap<&'a str, Account>);
+pub(crate) struct DemoAccounts<'a>(pub(crate) BTreeMap<&'a str, DemoAccount>);
 
 /// Writes the demo to a cluster, unless its first account exists. Returns the systems that were refused, with the reasons.
 ///
@@ -28,12 +28,12 @@ pub(crate) struct Cast<'a>(pub(crate) BTreeMap<&'a str, Account>);
 ///
 /// [`DemoError`]; what was written until then stays.
 pub async fn play(
-    script: &Script,
-    target: Target<'_>,
+    script: &DemoScript,
+    target: DemoCluster<'_>,
     set_lag: impl AsyncFn(Duration),
 ) -> Result<Vec<(String, DemoError)>, DemoError> {
     let api = Api::new(&format!("http://{}", target.socket()))?;
-    let Some(cast) = Cast::register(&api, target.token, &script.people).await? else {
+    let Some(cast) = DemoAccounts::register(&api, target.token, &script.people).await? else {
         let refused = target.move_webhook(&api).await.err();
         return Ok(refused.into_iter().map(|it| ("webhook".to_owned(), it.into())).collect());
     };
@@ -66,28 +66,28 @@ pub async fn play(
     Ok(refused)
 }
 
-impl<'a> Cast<'a> {
+impl<'a> DemoAccounts<'a> {
     /// Returns `None` if the first handle is taken: the demo is from an earlier start.
     async fn register(
         api: &Api,
         operator_token: &str,
-        people: &'a [Person],
+        people: &'a [ScriptedUser],
     ) -> Result<Option<Self>, ApiError> {
         let (first, others) = people.split_first().expect("the script has accounts");
-        let first = match Account::register(api, operator_token, &first.handle).await {
+        let first = match DemoAccount::register(api, operator_token, &first.handle).await {
             Err(ApiError::Refused { status: 409, .. }) => return Ok(None),
             first => first?,
         };
-        let others = others.iter().map(|it| Account::register(api, operator_token, &it.handle));
+        let others = others.iter().map(|it| DemoAccount::register(api, operator_token, &it.handle));
         let accounts = std::iter::once(first).chain(try_join_all(others).await?);
         Ok(Some(Self(people.iter().map(|it| it.handle.as_str()).zip(accounts).collect())))
     }
 
-    pub(crate) fn account(&self, handle: &str) -> &Account {
+    pub(crate) fn account(&self, handle: &str) -> &DemoAccount {
         self.0.get(handle).expect("the script names only its own accounts")
     }
 
-    async fn describe(&self, person: &Person) -> Result<(), DemoError> {
+    async fn describe(&self, person: &ScriptedUser) -> Result<(), DemoError> {
         let account = self.account(&person.handle);
         let avatar = try_join_all(person.avatar.map(|it| account.picture(it))).await?;
         let banner = try_join_all(person.banner.map(|it| account.picture(it))).await?;
@@ -110,7 +110,7 @@ impl<'a> Cast<'a> {
     }
 
     /// Uploads the pictures and the video of a post, and returns their ids.
-    async fn upload(&self, post: &Post) -> Result<Vec<String>, DemoError> {
+    async fn upload(&self, post: &ScriptedPost) -> Result<Vec<String>, DemoError> {
         let author = self.account(&post.by);
         let mut files = try_join_all(post.pictures.iter().map(|it| author.picture(*it))).await?;
         files.extend(try_join_all(post.video.map(|it| author.video(it))).await?);
@@ -120,7 +120,7 @@ impl<'a> Cast<'a> {
     /// Publishes a post with its votes, reactions and answers.
     async fn publish(
         &self,
-        post: &Post,
+        post: &ScriptedPost,
         files: &[String],
         reply_to: &Value,
     ) -> Result<(), ApiError> {
@@ -163,7 +163,7 @@ impl<'a> Cast<'a> {
     }
 
     /// Opens the poll of a post, if it has one, and returns its id.
-    async fn open_poll(&self, post: &Post) -> Result<Option<String>, ApiError> {
+    async fn open_poll(&self, post: &ScriptedPost) -> Result<Option<String>, ApiError> {
         if post.poll.is_empty() {
             return Ok(None);
         }
@@ -173,8 +173,8 @@ impl<'a> Cast<'a> {
         Ok(Some(text(&self.account(&post.by).post("/v2/polls", poll).await?, "poll")))
     }
 
-    async fn talk(&self, chat: &Chat) -> Result<(), ApiError> {
-        let members: Vec<&Account> = chat.members.iter().map(|it| self.account(it)).collect();
+    async fn talk(&self, chat: &ScriptedChat) -> Result<(), ApiError> {
+        let members: Vec<&DemoAccount> = chat.members.iter().map(|it| self.account(it)).collect();
         let (first, others) = members.split_first().expect("a chat has members");
         let invited: Vec<&str> = others.iter().map(|it| it.user.as_str()).collect();
         let opened = match &chat.name {

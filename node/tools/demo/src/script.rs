@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Deserialize;
 
 use crate::drawing::Landscape;
-use crate::systems::System;
+use crate::systems::SystemRequests;
 
 /// Accounts that the greeting names: a few are enough.
 const NAMED_COUNT: usize = 4;
@@ -16,15 +16,15 @@ const NEWCOMER_COUNT: usize = 2;
 /// Accounts of the demo, and what they do.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Script {
-    pub(crate) people: Vec<Person>,
-    pub(crate) scenes: Vec<Scene>,
-    pub(crate) systems: Vec<System>,
+pub struct DemoScript {
+    pub(crate) people: Vec<ScriptedUser>,
+    pub(crate) scenes: Vec<ScriptScene>,
+    pub(crate) systems: Vec<SystemRequests>,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Person {
+pub(crate) struct ScriptedUser {
     pub(crate) handle: String,
     pub(crate) name: String,
     pub(crate) about: String,
@@ -35,16 +35,16 @@ pub(crate) struct Person {
 /// Posts and chats of one moment.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Scene {
+pub(crate) struct ScriptScene {
     minutes_ago: u64,
     #[serde(default)]
-    pub(crate) posts: Vec<Post>,
-    pub(crate) chat: Option<Chat>,
+    pub(crate) posts: Vec<ScriptedPost>,
+    pub(crate) chat: Option<ScriptedChat>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Post {
+pub(crate) struct ScriptedPost {
     pub(crate) by: String,
     pub(crate) text: String,
     pub(crate) warning: Option<String>,
@@ -54,20 +54,20 @@ pub(crate) struct Post {
     pub(crate) poll: Vec<(String, Vec<String>)>,
     pub(crate) likes: Vec<String>,
     pub(crate) shares: Vec<String>,
-    pub(crate) answers: Vec<Post>,
+    pub(crate) answers: Vec<ScriptedPost>,
 }
 
 /// A group if it has a name, otherwise a direct conversation. The first member starts it.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Chat {
+pub(crate) struct ScriptedChat {
     pub(crate) name: Option<String>,
     pub(crate) members: Vec<String>,
     /// Authors and texts.
     pub(crate) messages: Vec<(String, String)>,
 }
 
-impl Script {
+impl DemoScript {
     /// The script within the program.
     pub fn built_in() -> Self {
         toml::from_str(concat!(include_str!("script.toml"), include_str!("systems.toml")))
@@ -83,7 +83,7 @@ impl Script {
 
     /// How long ago the first scene is.
     pub fn age(&self) -> Duration {
-        self.scenes.first().map_or(Duration::ZERO, Scene::age)
+        self.scenes.first().map_or(Duration::ZERO, ScriptScene::age)
     }
 
     /// Some handles to log in with, separated by commas.
@@ -105,7 +105,7 @@ impl Script {
     }
 }
 
-impl Scene {
+impl ScriptScene {
     pub(crate) fn age(&self) -> Duration {
         Duration::from_mins(self.minutes_ago)
     }

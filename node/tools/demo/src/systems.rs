@@ -1,7 +1,7 @@
 //! Requests that fill the systems besides posts and chats. They are read from `systems.toml`.
 //!
 //! In a request, `<NAME>` is a variable: the id of the account with that handle, a kept field of an earlier reply, or
-//! one of those that [`Target`] provides.
+//! one of those that [`DemoCluster`] provides.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::account::{DemoError, POLL_INTERVAL, call};
 use crate::drawing::Landscape;
-use crate::play::Cast;
+use crate::play::DemoAccounts;
 
 /// Longest wait until a new route or key has reached the node.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -28,11 +28,11 @@ pub const FIREWALL_RULE: &str = include_str!("firewall.conf");
 
 const DAY_MICROS: u64 = 24 * 60 * 60 * 1_000_000;
 
-type Variables = BTreeMap<String, Value>;
+type RequestVariables = BTreeMap<String, Value>;
 
 /// The cluster that gets the demo.
 #[derive(Clone, Copy)]
-pub struct Target<'a> {
+pub struct DemoCluster<'a> {
     /// The URL of a node.
     pub address: &'a str,
     /// The operator token.
@@ -44,14 +44,14 @@ pub struct Target<'a> {
 /// The requests for one system.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct System {
+pub(crate) struct SystemRequests {
     pub(crate) name: String,
-    steps: Vec<Step>,
+    steps: Vec<ScriptedRequest>,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Step {
+struct ScriptedRequest {
     /// A handle, or `visitor`. The default is the operator.
     by: Option<String>,
     /// Method and path.
@@ -65,12 +65,12 @@ struct Step {
     keep: Option<String>,
 }
 
-impl System {
+impl SystemRequests {
     pub(crate) async fn fill(
         &self,
         api: &Api,
-        target: Target<'_>,
-        cast: &Cast<'_>,
+        target: DemoCluster<'_>,
+        cast: &DemoAccounts<'_>,
     ) -> Result<(), DemoError> {
         let mut variables = target.variables();
         variables.extend(cast.0.iter().map(|(handle, it)| ((*handle).to_owned(), json!(it.user))));
@@ -87,12 +87,12 @@ impl System {
     }
 }
 
-impl Step {
+impl ScriptedRequest {
     async fn run(
         &self,
         api: &Api,
         token: Option<&str>,
-        variables: &Variables,
+        variables: &RequestVariables,
     ) -> Result<Value, DemoError> {
         let line = substitute(&self.send, variables);
         let (method, path) = line.split_once(' ').expect("a step has a method and a path");
@@ -121,7 +121,7 @@ impl Step {
     }
 }
 
-impl Target<'_> {
+impl DemoCluster<'_> {
     /// Points the webhook of an earlier start at this node, whose port may be another.
     pub(crate) async fn move_webhook(self, api: &Api) -> Result<(), ApiError> {
         let request =
@@ -153,7 +153,7 @@ impl Target<'_> {
         socket
     }
 
-    fn variables(self) -> Variables {
+    fn variables(self) -> RequestVariables {
         let socket = self.socket().to_string();
         let (host, _port) = socket.rsplit_once(':').expect("it has a port");
         let mut yesterday = world::now();
@@ -170,7 +170,7 @@ impl Target<'_> {
 }
 
 /// Replaces variables. One that is a whole JSON string keeps its type.
-fn substitute(text: &str, variables: &Variables) -> String {
+fn substitute(text: &str, variables: &RequestVariables) -> String {
     variables.iter().fold(text.to_owned(), |text, (name, value)| {
         let json = value.to_string();
         text.replace(&format!("\"<{name}>\""), &json)

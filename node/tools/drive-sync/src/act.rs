@@ -11,7 +11,7 @@ use drive::drive::api::{
     COMMITTED_MAX, CreateDriveFolder, DrivePath, EntryAttributes, EntryId, FileMode,
     MoveDriveEntry, SetDriveAttributes,
 };
-use drive::drive::reconcile::{Action, Attributes, Item, Side, Step, Tree, key};
+use drive::drive::reconcile::{Attributes, Item, Side, SyncAction, SyncStep, Tree, key};
 use entity::{Id, Time};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -20,30 +20,34 @@ use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde::de::IgnoredAny;
 
 use crate::error::at;
-use crate::pull::Entry;
-use crate::scan::{Scan, identity, item_of};
-use crate::state::Stamp;
+use crate::pull::RemoteEntryBody;
+use crate::scan::{LocalScan, identity, item_of};
+use crate::state::FileStamp;
 use crate::upload::singly_if_refused;
-use crate::{Device, SyncError};
+use crate::{SyncError, SyncedFolder};
 
 /// Deletions, moves and new folders that are sent at once. None of them depends on another.
 const REQUESTS_AHEAD: usize = 32;
 
 /// A path with the mode and time that it gets.
-pub(crate) type Target = (DrivePath, Attributes);
+pub(crate) type TargetMetadata = (DrivePath, Attributes);
 
-impl Device {
+impl SyncedFolder {
     /// Folders get their modes before any file arrives in them.
-    pub(crate) async fn act(&mut self, actions: Vec<Action>, scan: &Scan) -> Result<(), SyncError> {
+    pub(crate) async fn act(
+        &mut self,
+        actions: Vec<SyncAction>,
+        scan: &LocalScan,
+    ) -> Result<(), SyncError> {
         let (mut writes, mut adjusted) = ([Vec::new(), Vec::new()], Vec::new());
         let (mut folders, mut others) = (Vec::new(), Vec::new());
         let has_new_folders =
-            actions.iter().any(|it| (it.side, &it.step) == (Side::Local, &Step::MakeFolder));
+            actions.iter().any(|it| (it.side, &it.step) == (Side::Local, &SyncStep::MakeFolder));
         for action in actions {
             match (action.side, &action.step) {
-                (side, Step::Write(to)) => writes[side].push((action.path, *to)),
-                (Side::Remote, Step::Adjust(to)) => adjusted.push((action.path, *to)),
-                (Side::Remote, Step::MakeFolder) => folders.push(action.path),
+                (side, SyncStep::Write(to)) => writes[side].push((action.path, *to)),
+                (Side::Remote, SyncStep::Adjust(to)) => adjusted.push((action.path, *to)),
+                (Side::Remote, SyncStep::MakeFolder) => folders.push(action.path),
                 (Side::Remote, _) => others.push(action),
                 (Side::Local, _) if self.holds.failed.covers(&key(&action.path)) => {}
                 (Side::Local, _) => {
@@ -76,11 +80,11 @@ impl Device {
 
     pub(crate) fn record(
         &mut self,
-        Action { path, step, .. }: &Action,
+        SyncAction { path, step, .. }: &SyncAction,
         done: Result<(), SyncError>,
     ) -> Result<(), SyncError> {
         if self.settle(path, done)?.is_some() {
-            if *step == Step::Delete {
+            if *step == SyncStep::Delete {
                 self.state.base.forget(path);
                 self.summary.deleted += 1;
             }
@@ -94,7 +98,7 @@ impl Device {
     async fn create_folders(
         &mut self,
         mut paths: Vec<DrivePath>,
-        scan: &Scan,
+        scan: &LocalScan,
     ) -> Result<BTreeMap<String, Id>, SyncError> {
         let (mut created, depth) = (BTreeMap::new(), |it: &DrivePath| it.names().count());
         paths.sort_by_cached_key(depth);
@@ -123,7 +127,7 @@ impl Device {
         path: &DrivePath,
         mode: Option<FileMode>,
         folder: Option<EntryId>,
-    ) -> Result<Entry, SyncError> {
+    ) -> Result<RemoteEntryBody, SyncError> {
         let (share, path) = (self.state.share, self.absolute(path)?);
         self.remote.post("folders", &CreateDriveFolder { share, path, mode, folder }).await
     }
@@ -140,7 +144,7 @@ impl Device {
         if above.is_empty() { self.state.root_entry } else { known }.map(EntryId)
     }
 
-    async fn adjust(&self, batch: &[Target]) -> Result<Vec<()>, SyncError> {
+    async fn adjust(&self, batch: &[TargetMetadata]) -> Result<Vec<()>, SyncError> {
         let entries = batch.iter().map(|(path, Attributes { mode, modified_at })| {
             let seen = &self.state.remote[&key(path)];
             let entry = EntryId(seen.id.expect("every entry has an id"));
@@ -152,7 +156,7 @@ impl Device {
 
     pub(crate) async fn move_or_delete(
         &self,
-        Action { path, step, .. }: &Action,
+        SyncAction { path, step, .. }: &SyncAction,
     ) -> Result<(), SyncError> {
         let (seen, path) = (&self.state.remote[&key(path)], self.absolute(path)?);
         if let Some(to) = step.destination() {
@@ -169,14 +173,14 @@ impl Device {
 
     fn act_locally(
         &mut self,
-        Action { path, step, .. }: &Action,
-        scan: &Scan,
+        SyncAction { path, step, .. }: &SyncAction,
+        scan: &LocalScan,
     ) -> Result<(), SyncError> {
         let (file, own) = (scan.file(path), scan.tree.get(&key(path)));
         scan.check_identity(path)?;
         scan.check_folder_of(step.destination().unwrap_or(path))?;
         match step {
-            Step::MakeFolder => {
+            SyncStep::MakeFolder => {
                 let mode = folder_mode(&self.state.remote, path);
                 let first = if mode.is_some() { 0o700 } else { 0o777 };
                 with_write_access(&[&file], || DirBuilder::new().mode(first).create(&file))
@@ -185,18 +189,18 @@ impl Device {
                 self.state.marks.remove(&identity(&fs::metadata(&file).map_err(at(&file))?));
                 self.accept(path, &file, Attributes { mode, modified_at: None })?;
             }
-            Step::Adjust(attributes) => {
+            SyncStep::Adjust(attributes) => {
                 if own.is_some_and(Item::is_file) {
                     scan.check_unchanged(path)?;
                 }
                 return self.accept(path, &file, *attributes);
             }
-            Step::Delete => self.delete(path, scan)?,
-            Step::Move(to) => {
+            SyncStep::Delete => self.delete(path, scan)?,
+            SyncStep::Move(to) => {
                 scan.writers.release(&file)?;
                 rename(&file, &scan.file(to))?;
             }
-            Step::Write(_) => unreachable!("downloads go in batches"),
+            SyncStep::Write(_) => unreachable!("downloads go in batches"),
         }
         sync_folder_of(&file)
     }
@@ -242,7 +246,7 @@ pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), SyncError> {
     if with_write_access(&[from, to], if_free).is_ok() {
         return Ok(());
     }
-    let inode = |path| Ok::<_, SyncError>(Stamp::at(path)?.map(|it| it.inode));
+    let inode = |path| Ok::<_, SyncError>(FileStamp::at(path)?.map(|it| it.inode));
     if inode(to)?.is_some() && inode(to)? != inode(from)? {
         return Err(SyncError::Changing);
     }

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use clap::Args;
-use client::access::{Access, Role, account_token_file, login_folder};
+use client::access::{ClusterAccess, LoginRole, account_token_file, login_folder};
 use client::operate::table::{Table, bytes, escaped};
 use drive::drive::api::DrivePath;
 use futures::future::LocalBoxFuture;
@@ -17,10 +17,10 @@ use tokio::time::sleep;
 
 use crate::error::at;
 use crate::patterns::{read_text, remember};
-use crate::status::{Confirmation, Status, StatusFiles};
-use crate::trash::{Trash, TrashLimits};
-use crate::watch::Watch;
-use crate::{Device, Options, Summary, SyncError, shares};
+use crate::status::{Confirmation, StatusFiles, SyncStatus};
+use crate::trash::{LocalTrash, TrashLimits};
+use crate::watch::FolderWatcher;
+use crate::{SyncError, SyncOptions, SyncSummary, SyncedFolder, shares};
 
 /// Poll interval of `--watch` for a confirmation.
 const CONFIRMATION_POLL: Duration = Duration::from_millis(500);
@@ -152,11 +152,12 @@ impl SyncFolder {
         self.output.print(&json!({ "is_confirmed": true }), [text])
     }
 
-    async fn open(&self, folder: &Path) -> Result<Device, SyncError> {
+    async fn open(&self, folder: &Path) -> Result<SyncedFolder, SyncError> {
         let token_file = account_token_file(self.token_file.clone());
         let token = token_file.as_deref().map(read_text).transpose()?;
         let token = token.map(|it| it.trim().to_owned());
-        let access = Access::find(Role::Device, &self.to, self.ca_file.as_deref(), token)?;
+        let access =
+            ClusterAccess::find(LoginRole::Device, &self.to, self.ca_file.as_deref(), token)?;
         let share = match &self.share {
             Some(wanted) => Some(shares::find(&access, wanted).await?),
             None => None,
@@ -169,11 +170,11 @@ impl SyncFolder {
         let style = ProgressStyle::with_template("{msg} {wide_bar} {bytes}/{total_bytes} {eta}")
             .expect("it is a template");
         let (folder, path) = (folder.to_owned(), self.path.clone());
-        let options = Options { folder, path, share, access, ignored, confirm };
-        Device::open(options, ProgressBar::new(0).with_style(style))
+        let options = SyncOptions { folder, path, share, access, ignored, confirm };
+        SyncedFolder::open(options, ProgressBar::new(0).with_style(style))
     }
 
-    async fn synchronize(&self, mut device: Device, folder: &Path) -> Result<(), SyncError> {
+    async fn synchronize(&self, mut device: SyncedFolder, folder: &Path) -> Result<(), SyncError> {
         let (files, mut said) = (StatusFiles::of(folder)?, None);
         let _running = files.announce()?;
         device.store.keep_room();
@@ -186,7 +187,8 @@ impl SyncFolder {
             let failed = self.run_once(&mut device, &files, &mut said).await?.failed.len();
             return if failed == 0 { Ok(()) } else { Err(SyncError::Incomplete(failed)) };
         }
-        let (mut watch, mut is_holding, mut is_retaining) = (Watch::of(&mut device)?, false, false);
+        let (mut watch, mut is_holding, mut is_retaining) =
+            (FolderWatcher::of(&mut device)?, false, false);
         loop {
             // A question at the terminal would stop all other files. A confirmation counts for one run.
             let is_confirmed = files.take_confirmation(Confirmation::Deletes) && is_holding;
@@ -225,16 +227,16 @@ impl SyncFolder {
     /// One run with its status. It prints nothing if it did nothing and has the notes that were `said` last.
     async fn run_once(
         &self,
-        device: &mut Device,
+        device: &mut SyncedFolder,
         files: &StatusFiles,
         said: &mut Option<Vec<String>>,
-    ) -> Result<Summary, SyncError> {
-        let traffic = |it: &Device| {
+    ) -> Result<SyncSummary, SyncError> {
+        let traffic = |it: &SyncedFolder| {
             [&it.traffic().sent_bytes, &it.traffic().received_bytes].map(|it| it.load(Relaxed))
         };
         let before = traffic(device);
         // Pruning first dates the run, and lets a lower limit make room for it.
-        let prune = |it: &Device| it.trash.prune(self.limits, || it.unrescued());
+        let prune = |it: &SyncedFolder| it.trash.prune(self.limits, || it.unrescued());
         let pruned = prune(device);
         let outcome = match device.sync().await {
             Err(SyncError::Refused { status: 401, code, .. }) => Err(SyncError::Setup(format!(
@@ -243,8 +245,8 @@ impl SyncFolder {
             outcome => outcome,
         };
         let status = match &outcome {
-            Ok(summary) => Status::of(summary),
-            Err(error) => Status { error: Some(error.to_string()), ..files.read() },
+            Ok(summary) => SyncStatus::of(summary),
+            Err(error) => SyncStatus { error: Some(error.to_string()), ..files.read() },
         };
         if let Err(error) = pruned.and(prune(device)).and(files.write(&status)) {
             warn(&error);
@@ -263,7 +265,7 @@ impl SyncFolder {
                 "{path} was replaced by another file. Its links and members stay with the old revision until you confirm the new one on the file's page in the app"
             ));
         }
-        let Summary { uploaded, downloaded, moved, deleted, .. } = summary;
+        let SyncSummary { uploaded, downloaded, moved, deleted, .. } = summary;
         let has_news = said.as_ref() != Some(&status.notes);
         if has_news || uploaded + downloaded + moved + deleted > 0 {
             let [sent, received] = [0, 1].map(|it| traffic(device)[it] - before[it]);
@@ -279,7 +281,7 @@ impl SyncFolder {
     }
 }
 
-fn run_json(summary: &Summary, sent_bytes: u64, received_bytes: u64) -> Value {
+fn run_json(summary: &SyncSummary, sent_bytes: u64, received_bytes: u64) -> Value {
     let mut run = json!(summary);
     run["sent_bytes"] = sent_bytes.into();
     run["received_bytes"] = received_bytes.into();
@@ -288,7 +290,7 @@ fn run_json(summary: &Summary, sent_bytes: u64, received_bytes: u64) -> Value {
 
 fn list_trash(folder: &Path, output: Output) -> Result<(), SyncError> {
     StatusFiles::of(folder)?;
-    let files = Trash::open(folder)?.list()?;
+    let files = LocalTrash::open(folder)?.list()?;
     if output.json {
         let items = files.iter().map(|it| json!({ "run": it.run, "created_at": it.at.to_string(), "bytes": it.size, "path": it.path.to_string() }));
         return print([json!({ "items": items.collect::<Vec<_>>() }).to_string()]);
@@ -307,7 +309,7 @@ fn restore(
     output: Output,
 ) -> Result<(), SyncError> {
     StatusFiles::of(folder)?;
-    let restored = Trash::open(folder)?.restore(path, run)?;
+    let restored = LocalTrash::open(folder)?.restore(path, run)?;
     if restored.is_empty() {
         let why = format!("trash_path_unknown: the trash has nothing for {path}; see --trash");
         return Err(SyncError::Setup(why));

@@ -9,24 +9,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use boot::world;
-use client::access::Access;
+use client::access::ClusterAccess;
 use drive::drive::api::{DrivePath, ShareKey};
-use drive::drive::reconcile::{Action, Base, Excluded, Scope, Side, Step, key};
+use drive::drive::reconcile::{Base, Excluded, Scope, Side, SyncAction, SyncStep, key};
 use indicatif::ProgressBar;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::{Instant, sleep};
 
 use crate::error::at;
-use crate::holds::{FILLING_PAUSE, Holds, filling_folders};
+use crate::holds::{FILLING_PAUSE, HeldPaths, filling_folders};
 use crate::marks::check_marks;
-use crate::patterns::Patterns;
-use crate::remote::Remote;
-use crate::scan::Scan;
-use crate::scoped::Outside;
-use crate::settled::Settled;
-use crate::state::{State, StateFolder};
-use crate::trash::Trash;
-use crate::{SyncError, Traffic, patterns};
+use crate::patterns::IgnorePatterns;
+use crate::remote::DriveClient;
+use crate::scan::LocalScan;
+use crate::scoped::UnscannedTree;
+use crate::settled::SettledTree;
+use crate::state::{StateFolder, SyncState};
+use crate::trash::LocalTrash;
+use crate::{SyncError, TransferStats, patterns};
 
 /// Most passes of one run. A pass follows one level of nested moves, and either side may change meanwhile.
 const PASSES_MAX: usize = 100;
@@ -46,7 +46,7 @@ pub(crate) type Rename = (DrivePath, DrivePath);
 
 /// What is synchronized with what.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct SyncOptions {
     /// The local folder, which has to exist.
     pub folder: PathBuf,
     /// The folder of the drive. When not given, that of the runs before, or else the root.
@@ -54,7 +54,7 @@ pub struct Options {
     /// A folder that is shared with the account, in which `path` begins. When not given, as in the runs before.
     pub share: Option<ShareKey>,
     /// The nodes, and the token of the account.
-    pub access: Access,
+    pub access: ClusterAccess,
     /// Patterns to ignore, as in `.gitignore`.
     pub ignored: Vec<String>,
     /// Says whether so many of so many files may be deleted.
@@ -63,32 +63,32 @@ pub struct Options {
 
 /// A folder that is open for synchronizing.
 #[derive(Debug)]
-pub struct Device {
-    pub(crate) options: Options,
-    pub(crate) remote: Arc<Remote>,
+pub struct SyncedFolder {
+    pub(crate) options: SyncOptions,
+    pub(crate) remote: Arc<DriveClient>,
     pub(crate) store: StateFolder,
-    pub(crate) state: State,
+    pub(crate) state: SyncState,
     /// Whether `state` has changed since it was saved.
     pub(crate) is_dirty: bool,
     saves_at: Instant,
-    pub(crate) trash: Arc<Trash>,
+    pub(crate) trash: Arc<LocalTrash>,
     /// The local renames that a watch observes, in their order.
     pub(crate) renames: Option<Receiver<Rename>>,
     /// What may have changed since the last run. Only a watch knows less than the whole tree.
     pub(crate) scope: Scope,
-    pub(crate) outside: Outside,
+    pub(crate) outside: UnscannedTree,
     /// Of the run that is under way.
-    pub(crate) summary: Summary,
-    pub(crate) holds: Holds,
+    pub(crate) summary: SyncSummary,
+    pub(crate) holds: HeldPaths,
     /// Of the last whole scan.
-    pub(crate) patterns: Patterns,
-    /// [`Holds::vanished`] of the last run.
+    pub(crate) patterns: IgnorePatterns,
+    /// [`HeldPaths::vanished`] of the last run.
     pub(crate) vanished: BTreeMap<String, Instant>,
 }
 
 /// What a run has done. `--json` prints these fields.
 #[derive(Debug, Default, serde::Serialize)]
-pub struct Summary {
+pub struct SyncSummary {
     /// Files that went to the drive.
     pub uploaded: usize,
     /// Files that came from there.
@@ -113,16 +113,16 @@ pub struct Summary {
     pub is_history_lost: bool,
 }
 
-impl Device {
+impl SyncedFolder {
     /// Opens a folder.
     ///
     /// # Errors
     ///
     /// It is missing or in use, or belongs to another account or path.
-    pub fn open(options: Options, progress: ProgressBar) -> Result<Self, SyncError> {
+    pub fn open(options: SyncOptions, progress: ProgressBar) -> Result<Self, SyncError> {
         let no_account = || SyncError::Setup("the token is not that of an account".to_owned());
         let owner = options.access.account().ok_or_else(no_account)?.to_string();
-        let remote = Arc::new(Remote::new(&options.access, progress)?);
+        let remote = Arc::new(DriveClient::new(&options.access, progress)?);
         let (store, state) = StateFolder::open(&options.folder)?;
         let mut state = match state {
             Some(state) => state,
@@ -132,7 +132,7 @@ impl Device {
             || options.path.as_ref().is_some_and(|it| key(it) != key(&state.root))
             || options.share.is_some_and(|it| Some(it) != state.share)
         {
-            let State { owner, root, share, .. } = state;
+            let SyncState { owner, root, share, .. } = state;
             let share = share.map_or_default(|it| format!(" in the share {it}"));
             return Err(SyncError::Setup(format!(
                 "the folder belongs to {root}{share} of the account {owner}; use another one"
@@ -148,8 +148,8 @@ impl Device {
         if state.home_id.replace(id).is_some_and(|it| it != id) {
             state.base.local_ids().for_each(|it| *it.1 = None);
         }
-        let (trash, saves_at) = (Arc::new(Trash::open(&options.folder)?), Instant::now());
-        let patterns = Patterns::load(&options.folder)?;
+        let (trash, saves_at) = (Arc::new(LocalTrash::open(&options.folder)?), Instant::now());
+        let patterns = IgnorePatterns::load(&options.folder)?;
         let (renames, summary, holds, vanished) = Default::default();
         Ok(Self {
             options,
@@ -161,7 +161,7 @@ impl Device {
             trash,
             renames,
             scope: Scope::default(),
-            outside: Outside::default(),
+            outside: UnscannedTree::default(),
             summary,
             holds,
             patterns,
@@ -170,13 +170,13 @@ impl Device {
     }
 
     /// What has gone over the network since it was opened.
-    pub fn traffic(&self) -> &Traffic {
+    pub fn traffic(&self) -> &TransferStats {
         &self.remote.traffic
     }
 
     /// Has the next run forget the earlier patterns of all folders, and go by those that it finds.
     pub(crate) fn accept_patterns(&mut self) {
-        self.patterns = Patterns::accepting();
+        self.patterns = IgnorePatterns::accepting();
         self.state.remembered.ignored.clear();
         self.state.remembered.pinned.clear();
         self.outside.unsettled.widen();
@@ -188,7 +188,7 @@ impl Device {
     /// # Errors
     ///
     /// Either side is missing or unreachable, or the state cannot be saved.
-    pub async fn sync(&mut self) -> Result<Summary, SyncError> {
+    pub async fn sync(&mut self) -> Result<SyncSummary, SyncError> {
         (self.summary, self.holds) = Default::default();
         self.scope.include(&take(&mut self.outside.unsettled));
         self.state.journal.discarded_count = self.state.discarded.len();
@@ -225,14 +225,15 @@ impl Device {
             }
             self.hold(&mut actions, &scan);
             let is_download =
-                |it: &Action| matches!((it.side, &it.step), (Side::Local, Step::Write(_)));
+                |it: &SyncAction| matches!((it.side, &it.step), (Side::Local, SyncStep::Write(_)));
             // With an outdated state, the next run would take this device's own changes for those of another one.
             if !actions.iter().all(is_download) {
                 self.is_dirty = true;
                 self.save()?;
             }
             // Moves in the drive are quick and touch no local file, so the scan serves the next pass too.
-            let is_move = |it: &Action| it.side == Side::Remote && it.step.destination().is_some();
+            let is_move =
+                |it: &SyncAction| it.side == Side::Remote && it.step.destination().is_some();
             let is_valid = !actions.is_empty() && actions.iter().all(is_move) && is_reusable;
             let gathers = self.renames.is_some() && actions.iter().any(is_download);
             let gather_max = began.elapsed() * GATHER_SHARE;
@@ -247,8 +248,8 @@ impl Device {
     /// Reads both sides and plans. It also says whether the scan is whole and has only its own exclusions.
     async fn compare(
         &mut self,
-        kept: Option<Scan>,
-    ) -> Result<(Scan, Vec<Action>, bool), SyncError> {
+        kept: Option<LocalScan>,
+    ) -> Result<(LocalScan, Vec<SyncAction>, bool), SyncError> {
         let mut renames = Vec::new();
         if !self.scope.is_whole() {
             self.pull().await?;
@@ -261,7 +262,7 @@ impl Device {
         // Reading files may take minutes, in which the drive changes.
         let mut scan = if let Some(scan) = kept { scan } else { self.scan(renames)? };
         self.pull().await?;
-        let exclusions = |it: &Scan| it.excluded.held.len() + it.excluded.ignored.len();
+        let exclusions = |it: &LocalScan| it.excluded.held.len() + it.excluded.ignored.len();
         let scanned = exclusions(&scan);
         self.exclude(&mut scan);
         self.is_dirty |= check_marks(&scan, &mut self.state);
@@ -269,8 +270,8 @@ impl Device {
         Ok((scan, actions, is_reusable))
     }
 
-    pub(crate) fn plan(&mut self, scan: &mut Scan) -> Vec<Action> {
-        let State { base, remote, .. } = &mut self.state;
+    pub(crate) fn plan(&mut self, scan: &mut LocalScan) -> Vec<SyncAction> {
+        let SyncState { base, remote, .. } = &mut self.state;
         let agreed = base.files();
         let actions = base.plan(&scan.tree, remote, &scan.excluded, world::now());
         self.is_dirty |= base.files() != agreed;
@@ -304,10 +305,11 @@ impl Device {
         from_fn(|| observed.as_mut()?.try_recv().ok()).collect()
     }
 
-    fn scan(&mut self, mut renames: Vec<Rename>) -> Result<Scan, SyncError> {
+    fn scan(&mut self, mut renames: Vec<Rename>) -> Result<LocalScan, SyncError> {
         renames.extend(self.take_renames());
         let patterns = self.patterns.with_given(&self.options.ignored)?;
-        let mut scan = Scan::of(Scope::default(), &self.options.folder, patterns, &self.state)?;
+        let mut scan =
+            LocalScan::of(Scope::default(), &self.options.folder, patterns, &self.state)?;
         self.store.check()?;
         let has_new_mounts = scan.mounts != self.state.remembered.mounts;
         self.is_dirty |= scan.has_read || has_new_mounts;
@@ -327,7 +329,7 @@ impl Device {
     }
 
     /// Tells the base of the renames that a watch has observed.
-    pub(crate) fn follow(&mut self, renames: &[Rename], scan: &Scan) {
+    pub(crate) fn follow(&mut self, renames: &[Rename], scan: &LocalScan) {
         // The first key of each renamed file, by its last. A new file that is renamed over another is a save of that one.
         let mut origins = BTreeMap::new();
         for (from, to) in renames {
@@ -341,8 +343,8 @@ impl Device {
         }
     }
 
-    fn finish(&mut self, scan: Scan) -> Result<(), SyncError> {
-        let Holds { deletes, vanished, .. } = take(&mut self.holds);
+    fn finish(&mut self, scan: LocalScan) -> Result<(), SyncError> {
+        let HeldPaths { deletes, vanished, .. } = take(&mut self.holds);
         self.vanished = vanished;
         self.is_dirty |= deletes != self.state.held_deletes;
         (self.summary.has_held_deletes, self.state.held_deletes) = (!deletes.is_empty(), deletes);
@@ -354,7 +356,7 @@ impl Device {
         }
         self.carry_over(scan.unsettled);
         let is_settled = self.outside.unsettled == Scope::empty() && !scan.fingerprints.is_empty();
-        self.state.settled = (is_settled && self.renames.is_none()).then(|| Settled {
+        self.state.settled = (is_settled && self.renames.is_none()).then(|| SettledTree {
             ignored: self.options.ignored.clone(),
             folders: scan.fingerprints,
             skipped: self.summary.skipped.clone(),

@@ -16,19 +16,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::act::{rename, with_write_access};
 use crate::error::at;
-use crate::in_use::Writers;
+use crate::in_use::FilesOpenForWriting;
 use crate::patterns::{is_litter, is_patterns};
-use crate::scan::Scan;
-use crate::state::{FOLDER, Stamp};
-use crate::trash::Trash;
-use crate::{Device, SyncError};
+use crate::scan::LocalScan;
+use crate::state::{FOLDER, FileStamp};
+use crate::trash::LocalTrash;
+use crate::{SyncError, SyncedFolder};
 
 /// Most files of the trash, the latest, that each run checks for writes.
 const WATCHED_MAX: usize = 10_000;
 
 /// A file in the trash.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(crate) struct Discarded {
+pub(crate) struct DiscardedFile {
     /// Where it was.
     path: DrivePath,
     /// The identity of its folder, whose name another one may take.
@@ -36,17 +36,17 @@ pub(crate) struct Discarded {
     /// Where it is, from the synchronized folder on.
     place: PathBuf,
     /// Of the content that was agreed on.
-    stamp: Stamp,
+    stamp: FileStamp,
 }
 
 /// Moves a file that is as it was scanned into the trash. A successor takes its name without a gap, where the system can do that.
 pub(crate) fn discard(
     path: &DrivePath,
     successor: Option<&Path>,
-    scan: &Scan,
-    trash: &Trash,
-    writers: &Writers,
-) -> Result<Discarded, SyncError> {
+    scan: &LocalScan,
+    trash: &LocalTrash,
+    writers: &FilesOpenForWriting,
+) -> Result<DiscardedFile, SyncError> {
     let file = scan.file(path);
     writers.release(&file)?;
     let stamp = scan.check_unchanged(path)?;
@@ -64,12 +64,12 @@ pub(crate) fn discard(
     }
     let place = place.strip_prefix(&scan.root).expect("the trash is in the folder").to_owned();
     let folder = path.split().and_then(|it| scan.tree.get(&key(&it.0))?.id);
-    Ok(Discarded { path: path.clone(), folder, place, stamp })
+    Ok(DiscardedFile { path: path.clone(), folder, place, stamp })
 }
 
-impl Device {
+impl SyncedFolder {
     /// Deletes the files at and below a path that are as they were scanned, and the folders that are empty then.
-    pub(crate) fn delete(&mut self, path: &DrivePath, scan: &Scan) -> Result<(), SyncError> {
+    pub(crate) fn delete(&mut self, path: &DrivePath, scan: &LocalScan) -> Result<(), SyncError> {
         let mut outcome = Ok(());
         for (own, item) in scan.tree.range(subtree(&key(path))).rev() {
             // What is ignored stays, and so do the patterns that keep it from being uploaded.
@@ -113,7 +113,7 @@ impl Device {
 
     /// The files in the trash that a program has written, or still can. They must not be pruned.
     pub(crate) fn unrescued(&self) -> BTreeSet<PathBuf> {
-        let (root, writers) = (&self.options.folder, Writers::default());
+        let (root, writers) = (&self.options.folder, FilesOpenForWriting::default());
         let files = self.state.discarded.iter().map(|it| (root.join(&it.place), it));
         let kept = files
             .filter(|(file, it)| writers.check(file).is_err() || it.is_written(root) == Some(true));
@@ -126,7 +126,7 @@ impl Device {
     }
 
     /// Makes conflicted copies of the files that were written in the trash, and says whether there were any.
-    pub(crate) fn rescue(&mut self, scan: &Scan) -> bool {
+    pub(crate) fn rescue(&mut self, scan: &LocalScan) -> bool {
         let mut has_rescued = false;
         for it in std::mem::take(&mut self.state.discarded) {
             let Some(is_written) = it.is_written(&scan.root) else { continue };
@@ -143,15 +143,15 @@ impl Device {
     }
 }
 
-impl Discarded {
+impl DiscardedFile {
     /// None if it has left the trash. A file with another hard link is written under that name.
     fn is_written(&self, root: &Path) -> Option<bool> {
         let found = fs::symlink_metadata(root.join(&self.place)).ok()?;
-        Some(found.nlink() == 1 && !Stamp::of(&found).has_data_of(self.stamp))
+        Some(found.nlink() == 1 && !FileStamp::of(&found).has_data_of(self.stamp))
     }
 
     /// Puts it beside its old place. If its folder is gone, it goes to the top as a private file.
-    fn restore(&self, scan: &Scan) -> Result<(), SyncError> {
+    fn restore(&self, scan: &LocalScan) -> Result<(), SyncError> {
         let (file, (folder, name)) =
             (scan.root.join(&self.place), self.path.split().unwrap_or_default());
         let found = scan.tree.values().find(|it| it.id == self.folder && !it.is_file());

@@ -24,29 +24,29 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::task::spawn_blocking;
 
-use crate::act::{Target, rename, set_attributes, sync_folder_of};
-use crate::discard::{Discarded, discard};
+use crate::act::{TargetMetadata, rename, set_attributes, sync_folder_of};
+use crate::discard::{DiscardedFile, discard};
 use crate::error::at;
-use crate::in_use::Writers;
-use crate::remote::{Remote, with_query};
-use crate::scan::{Scan, cut, item_of};
-use crate::state::{Hashed, Stamp};
-use crate::trash::Trash;
+use crate::in_use::FilesOpenForWriting;
+use crate::remote::{DriveClient, with_query};
+use crate::scan::{LocalScan, cut, item_of};
+use crate::state::{FileStamp, HashedFile};
+use crate::trash::LocalTrash;
 use crate::upload::{AHEAD, batches, read_block, singly_if_refused};
-use crate::{Device, SyncError};
+use crate::{SyncError, SyncedFolder};
 
 /// Most ranges of one request.
 const RANGES_MAX: usize = 100;
 
 /// A block, with its offset and its size.
-type Place = (BlockHash, u64, u64);
+type BlockLocation = (BlockHash, u64, u64);
 
 /// A file that has its place, with the one that it has replaced; or why it has not.
-type Installed = Result<(Item, Hashed, Option<Discarded>), SyncError>;
+type InstalledFile = Result<(Item, HashedFile, Option<DiscardedFile>), SyncError>;
 
 /// A file on its way.
 #[derive(Clone)]
-struct Download {
+struct PendingDownload {
     theirs: Item,
     content: BlockHash,
     partial: PathBuf,
@@ -57,9 +57,9 @@ struct Download {
 
 /// What all downloads of a pass share.
 struct Downloader<'a> {
-    remote: &'a Remote,
-    scan: &'a Scan,
-    trash: &'a Trash,
+    remote: &'a DriveClient,
+    scan: &'a LocalScan,
+    trash: &'a LocalTrash,
     /// The shared folder, with the synchronized path in it.
     share: Option<(ShareKey, DrivePath)>,
     /// The key of a local file with each block, and its offset there.
@@ -67,22 +67,22 @@ struct Downloader<'a> {
 }
 
 #[derive(Deserialize)]
-struct Blocks {
-    items: Vec<Block>,
+struct BlockListBody {
+    items: Vec<BlockBody>,
     next: Option<u64>,
 }
 
 #[derive(Deserialize)]
-struct Block {
+struct BlockBody {
     hash: BlockHash,
     size: u64,
 }
 
-impl Device {
+impl SyncedFolder {
     pub(crate) async fn download(
         &mut self,
-        targets: Vec<Target>,
-        scan: &Scan,
+        targets: Vec<TargetMetadata>,
+        scan: &LocalScan,
     ) -> Result<(), SyncError> {
         let (mut small, mut large) = (Vec::new(), Vec::new());
         for (path, attributes) in targets {
@@ -98,7 +98,7 @@ impl Device {
                 theirs.content.expect("it is a file"),
                 if is_small { &mut small } else { &mut large },
             );
-            all.push(Download { theirs, content, partial, path, attributes });
+            all.push(PendingDownload { theirs, content, partial, path, attributes });
         }
         self.remote.begin("downloading", small.iter().chain(&large).map(|it| it.theirs.size).sum());
         let (remote, trash) = (&Arc::clone(&self.remote), &Arc::clone(&self.trash));
@@ -108,7 +108,8 @@ impl Device {
             batches(&small, RANGES_MAX, |it| it.theirs.size).into_iter().chain(large.chunks(1));
         let fetched = batches.map(|batch| singly_if_refused(batch, |it| downloader.fetch(it)));
         let mut fetched = stream::iter(fetched).buffer_unordered(AHEAD).flat_map(stream::iter);
-        while let Some((Download { theirs, partial, attributes, .. }, done)) = fetched.next().await
+        while let Some((PendingDownload { theirs, partial, attributes, .. }, done)) =
+            fetched.next().await
         {
             // The disk may be full, and the other files and the state need the room.
             if matches!(done, Err(SyncError::Io(..))) && partial.exists() {
@@ -133,7 +134,7 @@ impl Device {
 }
 
 impl Downloader<'_> {
-    async fn fetch(&self, batch: &[Download]) -> Result<Vec<Installed>, SyncError> {
+    async fn fetch(&self, batch: &[PendingDownload]) -> Result<Vec<InstalledFile>, SyncError> {
         let mut whole = Vec::new();
         if batch[0].theirs.size <= BLOCK_BYTES_MIN as u64 && self.share.is_none() {
             let ranges = batch.iter().map(|it| LocateContent {
@@ -164,7 +165,7 @@ impl Downloader<'_> {
             .into_iter()
             .collect::<Result<(), _>>()?;
         // A program may have opened a file during the download.
-        let writers = Writers::default();
+        let writers = FilesOpenForWriting::default();
         let done: Vec<_> =
             batch.iter().zip(all).map(|(it, blocks)| self.install(it, blocks, &writers)).collect();
         let files = self.one_per_folder(&done);
@@ -179,7 +180,7 @@ impl Downloader<'_> {
     }
 
     /// One installed file of each folder.
-    fn one_per_folder(&self, done: &[Installed]) -> Vec<PathBuf> {
+    fn one_per_folder(&self, done: &[InstalledFile]) -> Vec<PathBuf> {
         let paths = done.iter().flatten().map(|it| &it.0.path);
         let folders: BTreeMap<_, _> = paths.map(|it| (it.split().map(|it| it.0), it)).collect();
         folders.into_values().map(|it| self.scan.file(it)).collect()
@@ -187,10 +188,10 @@ impl Downloader<'_> {
 
     fn install(
         &self,
-        it: &Download,
+        it: &PendingDownload,
         blocks: Vec<(BlockHash, u64)>,
-        writers: &Writers,
-    ) -> Installed {
+        writers: &FilesOpenForWriting,
+    ) -> InstalledFile {
         let target = self.scan.file(&it.path);
         let file = File::open(&it.partial).map_err(at(&it.partial))?;
         keep_group(&file, &target).map_err(at(&target))?;
@@ -202,16 +203,16 @@ impl Downloader<'_> {
             rename(&it.partial, &target).map(|()| None)?
         };
         // Only the time of the rename is taken anew: a write that follows at once shows in the rest.
-        let mut stamp = Stamp::of(&written);
-        stamp.changed = Stamp::of(&file.metadata().map_err(at(&target))?).changed;
+        let mut stamp = FileStamp::of(&written);
+        stamp.changed = FileStamp::of(&file.metadata().map_err(at(&target))?).changed;
         let own = Item { content: Some(it.content), ..item_of(&it.path, &written) };
-        Ok((own, Hashed { stamp, content: it.content, blocks }, replaced))
+        Ok((own, HashedFile { stamp, content: it.content, blocks }, replaced))
     }
 
     /// Writes a file of a shared folder range by range, and yields its blocks.
     async fn fetch_whole(
         &self,
-        it: &Download,
+        it: &PendingDownload,
         (share, root): &(ShareKey, DrivePath),
     ) -> Result<Vec<(BlockHash, u64)>, SyncError> {
         let (file, size) = (it.open()?, it.theirs.size);
@@ -228,13 +229,13 @@ impl Downloader<'_> {
             file.write_all_at(&bytes, from).map_err(at(&it.partial))?;
             self.remote.progress.inc(bytes.len() as u64);
         }
-        let hashed = cut(&it.partial, Stamp::of(&file.metadata().map_err(at(&it.partial))?))?;
+        let hashed = cut(&it.partial, FileStamp::of(&file.metadata().map_err(at(&it.partial))?))?;
         let wrong = || SyncError::Answer("the file does not have its hash".to_owned());
         (hashed.content == it.content).then_some(hashed.blocks).ok_or_else(wrong)
     }
 
     /// Writes the blocks of a file, and yields them. What an interrupted run has written stays.
-    async fn assemble(&self, it: &Download) -> Result<Vec<(BlockHash, u64)>, SyncError> {
+    async fn assemble(&self, it: &PendingDownload) -> Result<Vec<(BlockHash, u64)>, SyncError> {
         let (blocks, partial) = (self.blocks(it).await?, &it.partial);
         let file = it.open()?;
         let written = file.metadata().map_err(at(partial))?.len();
@@ -281,12 +282,12 @@ impl Downloader<'_> {
         Ok(blocks)
     }
 
-    async fn blocks(&self, it: &Download) -> Result<Vec<(BlockHash, u64)>, SyncError> {
+    async fn blocks(&self, it: &PendingDownload) -> Result<Vec<(BlockHash, u64)>, SyncError> {
         let (mut blocks, mut cursor) = (Vec::new(), Some(0));
         while let Some(from) = cursor {
             let given =
                 [("content", Some(it.content.to_string())), ("cursor", Some(from.to_string()))];
-            let page: Blocks = self.remote.query(Method::GET, "blocks", &given).await?;
+            let page: BlockListBody = self.remote.query(Method::GET, "blocks", &given).await?;
             blocks.extend(page.items.iter().map(|it| (it.hash, it.size)));
             cursor = page.next.filter(|next| (from + 1..it.theirs.size).contains(next));
         }
@@ -298,7 +299,12 @@ impl Downloader<'_> {
     }
 
     /// Fetches blocks, and writes each at its place.
-    async fn fill(&self, it: &Download, file: &File, places: &[Place]) -> Result<(), SyncError> {
+    async fn fill(
+        &self,
+        it: &PendingDownload,
+        file: &File,
+        places: &[BlockLocation],
+    ) -> Result<(), SyncError> {
         let requests =
             batches(places, RANGES_MAX, |it| it.2).into_iter().map(|places| async move {
                 let ranges = places.iter().map(|&(_, from, size)| LocateContent {
@@ -333,7 +339,7 @@ impl Downloader<'_> {
     }
 }
 
-impl Download {
+impl PendingDownload {
     /// Opens the partial file. It is private until it is whole, unless it has no mode but the default.
     fn open(&self) -> Result<File, SyncError> {
         let is_unfit =

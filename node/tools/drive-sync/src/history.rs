@@ -7,24 +7,24 @@ use drive::drive::reconcile::subtree;
 use reqwest::Method;
 use serde::Deserialize;
 
-use crate::{Device, SyncError};
+use crate::{SyncError, SyncedFolder};
 
 #[derive(Deserialize)]
-struct History {
+struct DriveHistoryBody {
     is_known: bool,
 }
 
 #[derive(Deserialize)]
-struct Revisions {
-    items: Vec<Revision>,
+struct RevisionListBody {
+    items: Vec<RevisionBody>,
 }
 
 #[derive(Deserialize)]
-struct Revision {
+struct RevisionBody {
     content: BlockHash,
 }
 
-impl Device {
+impl SyncedFolder {
     /// Takes from the base whatever the drive cannot prove. As a rule the pull has proved it all, and no request is needed.
     pub(crate) async fn check_history(&mut self) -> Result<(), SyncError> {
         if self.state.unproved.is_none() && self.state.uploaded.is_empty() {
@@ -54,7 +54,7 @@ impl Device {
 
     async fn is_in_history(&self, cursor: ChangeCursor) -> Result<bool, SyncError> {
         let given = [("cursor", Some(cursor.to_string()))];
-        Ok(self.query::<History>(Method::GET, "history", &given).await?.is_known)
+        Ok(self.query::<DriveHistoryBody>(Method::GET, "history", &given).await?.is_known)
     }
 
     async fn rebase(&mut self) -> Result<(), SyncError> {
@@ -62,7 +62,7 @@ impl Device {
         let mut base = self.state.base.clone();
         for (path, content) in base.rebase(&self.state.remote) {
             let given = [("path", Some(self.absolute(&path)?.to_string()))];
-            match self.query::<Revisions>(Method::GET, "revisions", &given).await {
+            match self.query::<RevisionListBody>(Method::GET, "revisions", &given).await {
                 Ok(all) if all.items.iter().any(|it| it.content == content) => {
                     base.trust(&path, content);
                 }

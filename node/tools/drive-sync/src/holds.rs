@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use drive::drive::api::DrivePath;
-use drive::drive::reconcile::{Action, Excluded, Item, Side, Step, key, subtree};
+use drive::drive::reconcile::{Excluded, Item, Side, SyncAction, SyncStep, key, subtree};
 use tokio::time::Instant;
 
 use crate::in_use::database_of;
 use crate::patterns::{GIT, is_litter, is_state};
-use crate::scan::Scan;
-use crate::{Device, SyncError};
+use crate::scan::LocalScan;
+use crate::{SyncError, SyncedFolder};
 
 /// Fewest deleted files that need a confirmation, if they are more than half of all.
 pub(crate) const DELETES_MIN: usize = 5;
@@ -29,7 +29,7 @@ const FILLING_MAX: Duration = Duration::from_mins(10);
 
 /// What a run remembers from pass to pass.
 #[derive(Debug, Default)]
-pub(crate) struct Holds {
+pub(crate) struct HeldPaths {
     /// The keys at which an action has failed or is held.
     pub(crate) failed: Excluded,
     /// The keys of the deletions that wait for a confirmation.
@@ -44,14 +44,14 @@ pub(crate) struct Holds {
     planned: BTreeMap<String, u8>,
 }
 
-impl Holds {
+impl HeldPaths {
     /// Counts an upload, so that a run sends a file at most twice.
     pub(crate) fn note_upload(&mut self, path: &DrivePath) {
         *self.planned.entry(key(path)).or_default() += ACTIONS_MAX / 2;
     }
 }
 
-impl Device {
+impl SyncedFolder {
     /// Leaves a path out for the rest of the run.
     pub(crate) fn leave_out(&mut self, path: &DrivePath, why: &SyncError) {
         self.holds.failed.held.insert(key(path));
@@ -60,7 +60,7 @@ impl Device {
     }
 
     /// Adds what else the next plan has to leave alone to the exclusions of a scan.
-    pub(crate) fn exclude(&mut self, scan: &mut Scan) {
+    pub(crate) fn exclude(&mut self, scan: &mut LocalScan) {
         let is_strayed = |key: &String, id| {
             scan.strays.contains(&id)
                 && !scan.excluded.covers(key)
@@ -97,13 +97,13 @@ impl Device {
     }
 
     /// Removes the actions that have to wait.
-    pub(crate) fn hold(&mut self, actions: &mut Vec<Action>, scan: &Scan) {
+    pub(crate) fn hold(&mut self, actions: &mut Vec<SyncAction>, scan: &LocalScan) {
         self.hold_deletes(actions, scan);
         for path in filling_folders(actions, scan) {
             self.leave_out(path, &SyncError::Changing);
         }
-        actions.retain(|action @ Action { side, path, step }| {
-            let (key, deletes) = (key(path), (*side, step) == (Side::Remote, &Step::Delete));
+        actions.retain(|action @ SyncAction { side, path, step }| {
+            let (key, deletes) = (key(path), (*side, step) == (Side::Remote, &SyncStep::Delete));
             let count =
                 *self.holds.planned.entry(key.clone()).and_modify(|it| *it += 1).or_insert(1);
             if count > ACTIONS_MAX {
@@ -115,7 +115,7 @@ impl Device {
                 self.summary.skipped.insert(path.to_string(), why.to_owned());
                 self.summary.is_waiting = true;
                 self.holds.failed.held.insert(key.clone());
-            } else if matches!((side, step), (Side::Local, Step::Write(_)))
+            } else if matches!((side, step), (Side::Local, SyncStep::Write(_)))
                 && path.split().is_some_and(|it| database_of(&scan.file(&it.0), it.1).is_some())
             {
                 let why = "the log of another device's database, which would damage this one";
@@ -128,8 +128,13 @@ impl Device {
     }
 
     /// Whether an action of a watch would end the links of a file between the two steps of a save by renaming.
-    fn may_be_saving(&mut self, Action { side, path, step }: &Action, scan: &Scan) -> bool {
-        let ends = *step == Step::Delete || step.destination().is_some_and(DrivePath::is_temporary);
+    fn may_be_saving(
+        &mut self,
+        SyncAction { side, path, step }: &SyncAction,
+        scan: &LocalScan,
+    ) -> bool {
+        let ends =
+            *step == SyncStep::Delete || step.destination().is_some_and(DrivePath::is_temporary);
         if self.renames.is_none() || *side != Side::Remote || !ends {
             return false;
         }
@@ -149,22 +154,22 @@ impl Device {
     }
 
     /// Holds the deletion of most files. It stays held however many files are added later, and later deletions go on.
-    fn hold_deletes(&mut self, actions: &[Action], scan: &Scan) {
+    fn hold_deletes(&mut self, actions: &[SyncAction], scan: &LocalScan) {
         let before = Excluded { held: self.state.held_deletes.clone(), ..Excluded::default() };
         let (old, new): (Vec<_>, Vec<_>) = actions
             .iter()
-            .filter(|it| it.step == Step::Delete)
+            .filter(|it| it.step == SyncStep::Delete)
             .partition(|it| before.covers(&key(&it.path)) || before.is_within(&key(&it.path)));
         if old.is_empty() && new.is_empty() {
             return;
         }
         // Programs such as git move a file by writing it anew, which loses nothing.
         let trees = [&scan.tree, &self.state.remote];
-        let written = actions.iter().filter(|it| matches!(it.step, Step::Write(_)));
+        let written = actions.iter().filter(|it| matches!(it.step, SyncStep::Write(_)));
         let sources = written.filter_map(|it| [trees[1], trees[0]][it.side].get(&key(&it.path)));
         let mut copies = BTreeMap::<_, usize>::new();
         sources.filter(|it| it.size > 0).for_each(|it| *copies.entry(it.content).or_default() += 1);
-        let files = |actions: &[&Action]| {
+        let files = |actions: &[&SyncAction]| {
             let mut counts = BTreeMap::<_, usize>::new();
             let items = actions.iter().flat_map(|it| trees[it.side].range(subtree(&key(&it.path))));
             items
@@ -184,7 +189,7 @@ impl Device {
         if deleted == 0 || *self.holds.is_confirmed.get_or_insert_with(ask) {
             return;
         }
-        for Action { path, .. } in held {
+        for SyncAction { path, .. } in held {
             self.leave_out(path, &SyncError::Deletes(deleted, all));
             self.holds.deletes.insert(key(path));
             self.is_dirty |= self.state.held_deletes.insert(key(path));
@@ -193,7 +198,10 @@ impl Device {
 }
 
 /// The new folders that a program is still filling, as by a copy. Their `.roostignore` may come last.
-pub(crate) fn filling_folders<'a>(actions: &'a [Action], scan: &Scan) -> Vec<&'a DrivePath> {
+pub(crate) fn filling_folders<'a>(
+    actions: &'a [SyncAction],
+    scan: &LocalScan,
+) -> Vec<&'a DrivePath> {
     let created = |it: &Item| {
         let nanos = it.id.filter(|_| !it.is_id_reused).map_or(0, |it| it.0 >> u64::BITS);
         Duration::from_nanos(u64::try_from(nanos).expect("it is the upper half"))
@@ -208,6 +216,7 @@ pub(crate) fn filling_folders<'a>(actions: &'a [Action], scan: &Scan) -> Vec<&'a
                 || scan.files.range(subtree(&own)).any(|it| is_recent(it.1.stamp.changed_at()))
                 || failed.any(|it| matches!(it.1, SyncError::Changing)))
     };
-    let new = actions.iter().filter(|it| (it.side, &it.step) == (Side::Remote, &Step::MakeFolder));
+    let new =
+        actions.iter().filter(|it| (it.side, &it.step) == (Side::Remote, &SyncStep::MakeFolder));
     new.map(|it| &it.path).filter(is_filling).collect()
 }

@@ -25,9 +25,9 @@ const INDEX: &str = "-shm";
 
 /// Device and inode of the files that are open for writing, read when they are first needed.
 #[derive(Debug, Default)]
-pub(crate) struct Writers(OnceLock<BTreeSet<(u64, u64)>>);
+pub(crate) struct FilesOpenForWriting(OnceLock<BTreeSet<(u64, u64)>>);
 
-impl Writers {
+impl FilesOpenForWriting {
     /// Refuses a file that a program may still write.
     pub(crate) fn check(&self, file: &Path) -> Result<(), SyncError> {
         if !file.is_file() {

@@ -11,12 +11,12 @@ use drive::drive::api::{BlockHash, ChangeCursor, RevisionId};
 use drive::drive::reconcile::{Base, Scope, Tree};
 use serde::{Deserialize, Serialize};
 
-use crate::discard::Discarded;
-use crate::state::{Hashed, State};
+use crate::discard::DiscardedFile;
+use crate::state::{HashedFile, SyncState};
 
 /// What the next record needs to know.
 #[derive(Debug, Default)]
-pub(crate) struct Journal {
+pub(crate) struct SyncJournal {
     /// How much may be appended before the file is written anew: at first the size of the state, and nothing after a torn record.
     pub(crate) room_bytes: u64,
     /// How many of the discarded files are saved.
@@ -24,21 +24,21 @@ pub(crate) struct Journal {
 }
 
 #[derive(Deserialize, Serialize)]
-struct Record {
+struct SyncJournalRecord {
     scope: Scope,
     remote: Tree,
     base: Base,
-    hashed: Vec<Hashed>,
+    hashed: Vec<HashedFile>,
     cursor: Option<ChangeCursor>,
     uploaded: Vec<(RevisionId, Option<ChangeCursor>)>,
     held_deletes: BTreeSet<String>,
-    discarded: Vec<Discarded>,
+    discarded: Vec<DiscardedFile>,
 }
 
-impl State {
+impl SyncState {
     /// Appends a record, and yields the room that is left. If it yields none, the whole state has to be written.
     pub(crate) fn append(&mut self, scope: &Scope, file: &Path) -> Option<u64> {
-        let Journal { room_bytes, discarded_count } = take(&mut self.journal);
+        let SyncJournal { room_bytes, discarded_count } = take(&mut self.journal);
         if scope.is_whole() {
             return None;
         }
@@ -46,7 +46,7 @@ impl State {
         let ids = base.local_ids().filter_map(|it| *it.1);
         let inodes = ids.filter_map(|it| u64::try_from(it.0 & u128::from(u64::MAX)).ok());
         let hashed = inodes.filter_map(|it| self.hashed.get(&it)).cloned().collect();
-        let record = Record {
+        let record = SyncJournalRecord {
             scope: scope.clone(),
             remote: scope.part(&self.remote),
             base,
@@ -89,7 +89,7 @@ impl State {
         Ok(state)
     }
 
-    fn replay(&mut self, record: Record) {
+    fn replay(&mut self, record: SyncJournalRecord) {
         record.scope.replace(&mut self.remote, record.remote);
         self.base.replace(&record.scope, record.base);
         self.hashed.extend(record.hashed.into_iter().map(|it| (it.stamp.inode, it)));
@@ -117,7 +117,7 @@ mod tests {
         let root = std::env::temp_dir().join(format!("roost-journal-{}", std::process::id()));
         fs::create_dir_all(&root).unwrap();
         let (store, file) = (StateFolder::open(&root).unwrap().0, root.join(".roost/state.json"));
-        let (mut state, mut ends) = (State::default(), Vec::new());
+        let (mut state, mut ends) = (SyncState::default(), Vec::new());
         state.remote.extend((0..9).map(|it| (format!("\0n{it}"), Item::default())));
         for key in ["\0a", "\0b", "\0c"] {
             let mut scope = Scope::empty();
@@ -129,13 +129,13 @@ mod tests {
         let mut bytes = fs::read(&file).unwrap();
         for end in ends[0]..=ends[2] {
             fs::write(&file, &bytes[..end]).unwrap();
-            let found = State::read(&root).unwrap().unwrap();
+            let found = SyncState::read(&root).unwrap().unwrap();
             assert_eq!(found.remote.len(), 9 + ends.partition_point(|it| *it <= end), "{end}");
             assert_eq!(found.journal.room_bytes > 0, ends.contains(&end), "{end}");
         }
         bytes[ends[0] + 5] ^= 1;
         fs::write(&file, bytes).unwrap();
-        assert!(State::read(&root).unwrap_err().to_string().contains("state_damaged"));
+        assert!(SyncState::read(&root).unwrap_err().to_string().contains("state_damaged"));
         fs::remove_dir_all(root).unwrap();
     }
 }

@@ -38,6 +38,6 @@ mod upload;
 mod watch;
 
 pub use command::SyncFolder;
-pub use device::{Device, Options, Summary};
+pub use device::{SyncOptions, SyncSummary, SyncedFolder};
 pub use error::SyncError;
-pub use remote::Traffic;
+pub use remote::TransferStats;

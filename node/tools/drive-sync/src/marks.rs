@@ -10,11 +10,11 @@ use std::mem::take;
 use drive::drive::reconcile::{Item, subtree};
 use entity::Id;
 
-use crate::scan::{Scan, identity};
-use crate::state::{FOLDER, State};
+use crate::scan::{LocalScan, identity};
+use crate::state::{FOLDER, SyncState};
 
 /// Marks the shared folders, and makes those that are in doubt count as deleted. Says whether the marks have changed.
-pub(crate) fn check_marks(scan: &Scan, state: &mut State) -> bool {
+pub(crate) fn check_marks(scan: &LocalScan, state: &mut SyncState) -> bool {
     if !scan.has_reused_ids {
         return false;
     }
@@ -57,7 +57,7 @@ pub(crate) fn check_marks(scan: &Scan, state: &mut State) -> bool {
 }
 
 /// Whether a local item has its mark, or needs none.
-pub(crate) fn is_marked(item: &Item, scan: &Scan, state: &State) -> bool {
+pub(crate) fn is_marked(item: &Item, scan: &LocalScan, state: &SyncState) -> bool {
     let known = item.id.and_then(|it| state.marks.get(&it));
     !needs_mark(item) || known.is_some_and(|it| mark_of(item, scan) == Some(*it))
 }
@@ -66,7 +66,7 @@ fn needs_mark(item: &Item) -> bool {
     item.is_id_reused && !item.is_file()
 }
 
-fn mark_of(folder: &Item, scan: &Scan) -> Option<Id> {
+fn mark_of(folder: &Item, scan: &LocalScan) -> Option<Id> {
     fs::symlink_metadata(scan.file(&folder.path).join(FOLDER)).ok().as_ref().map(identity)
 }
 
@@ -74,11 +74,11 @@ fn mark_of(folder: &Item, scan: &Scan) -> Option<Id> {
 mod tests {
     use std::process::Command;
 
-    use drive::drive::reconcile::{Scope, Step};
+    use drive::drive::reconcile::{Scope, SyncStep};
     use entity::Time;
 
     use super::*;
-    use crate::patterns::Patterns;
+    use crate::patterns::IgnorePatterns;
 
     #[test]
     fn a_new_folder_with_the_inode_of_a_shared_one_ends_its_link() {
@@ -87,9 +87,13 @@ mod tests {
         let scan_after = |line: &str| {
             let status = Command::new("sh").args(["-ec", line]).current_dir(&root).status();
             assert!(status.unwrap().success());
-            let mut scan =
-                Scan::of(Scope::default(), &root, Patterns::accepting(), &State::default())
-                    .unwrap();
+            let mut scan = LocalScan::of(
+                Scope::default(),
+                &root,
+                IgnorePatterns::accepting(),
+                &SyncState::default(),
+            )
+            .unwrap();
             let folder = scan.tree.get_mut("\0d").unwrap();
             (folder.id, folder.is_id_reused, scan.has_reused_ids) = (Some(Id(7)), true, true);
             scan
@@ -104,14 +108,15 @@ mod tests {
         ];
         for (has_mark, edits, expected) in rows {
             let scan = scan_after("rm -rf d; mkdir d; echo 1 >d/x");
-            let mut state = State { remote: scan.tree.clone(), ..State::default() };
+            let mut state = SyncState { remote: scan.tree.clone(), ..SyncState::default() };
             state.remote.get_mut("\0d").unwrap().is_shared = true;
             state.base.plan(&scan.tree, &state.remote, &scan.excluded, Time(0));
             assert!(!has_mark || check_marks(&scan, &mut state));
             let scan = scan_after(edits);
             check_marks(&scan, &mut state);
             let actions = state.base.plan(&scan.tree, &state.remote, &scan.excluded, Time(0));
-            let ends = actions.iter().any(|it| it.path.as_str() == "/d" && it.step == Step::Delete);
+            let ends =
+                actions.iter().any(|it| it.path.as_str() == "/d" && it.step == SyncStep::Delete);
             assert_eq!(ends, expected, "{edits}");
         }
         fs::remove_dir_all(&root).unwrap();

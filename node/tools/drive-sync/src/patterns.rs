@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use drive::drive::api::{DrivePath, fold};
-use drive::drive::reconcile::{Action, Side, Step, key};
+use drive::drive::reconcile::{Side, SyncAction, SyncStep, key};
 use ignore::Match;
 use ignore::gitignore::{Gitignore, GitignoreBuilder, Glob};
 use serde::{Deserialize, Serialize};
@@ -52,11 +52,11 @@ const BACKUP_ENDINGS: [&str; 10] = [
 pub(crate) const ADVICE: &str = "to go by the present patterns, run it with --accept-patterns";
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Patterns {
+pub(crate) struct IgnorePatterns {
     /// Those of the command line. They rank highest, since other devices can write the files.
     given: Option<Gitignore>,
     /// By key, also the folders that are gone: one may be copied anew, with its patterns last.
-    folders: BTreeMap<String, Folder>,
+    folders: BTreeMap<String, FolderPatterns>,
     /// The keys of the folders whose patterns the scan could not read.
     broken: BTreeSet<String>,
     /// Whether the next scan takes the patterns as it finds them.
@@ -66,9 +66,9 @@ pub(crate) struct Patterns {
 }
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-struct Folder {
+struct FolderPatterns {
     /// The present one last.
-    versions: Vec<Version>,
+    versions: Vec<PatternVersion>,
     /// The paths from which it was moved here.
     origins: BTreeSet<DrivePath>,
 }
@@ -76,14 +76,14 @@ struct Folder {
 /// The patterns of a folder at one time.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(try_from = "Vec<String>", into = "Vec<String>")]
-struct Version {
+struct PatternVersion {
     lines: Vec<String>,
     matcher: Gitignore,
 }
 
 /// What the patterns say about a path.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Verdict<'a> {
+pub(crate) enum IgnoreVerdict<'a> {
     Unmatched,
     /// An exception includes it.
     Included,
@@ -95,12 +95,12 @@ pub(crate) enum Verdict<'a> {
 
 /// Which versions of a folder's patterns count.
 #[derive(Clone, Copy, PartialEq)]
-enum Versions {
+enum PatternVersions {
     Present,
     All,
 }
 
-impl Patterns {
+impl IgnorePatterns {
     /// Reads what a device remembers. One that remembers nothing accepts what it finds.
     pub(crate) fn load(root: &Path) -> Result<Self, SyncError> {
         let file = root.join(FOLDER).join(FOLDERS_FILE);
@@ -196,7 +196,7 @@ impl Patterns {
     fn above<'a, 'p>(
         &'a self,
         path: &'p DrivePath,
-    ) -> impl Iterator<Item = (&'a Folder, &'p str)> + use<'a, 'p> {
+    ) -> impl Iterator<Item = (&'a FolderPatterns, &'p str)> + use<'a, 'p> {
         let (mut key, path) = (key(path), path.as_str());
         path.rmatch_indices('/').filter_map(move |(at, _)| {
             key.truncate(key.rfind('\0')?);
@@ -213,35 +213,35 @@ impl Patterns {
     }
 
     /// An editor's backup of an ignored file has its content, and is ignored too.
-    pub(crate) fn verdict(&self, path: &DrivePath, is_folder: bool) -> Verdict<'_> {
+    pub(crate) fn verdict(&self, path: &DrivePath, is_folder: bool) -> IgnoreVerdict<'_> {
         let own = self.verdict_of_name(path, is_folder);
-        if own != Verdict::Unmatched || is_folder {
+        if own != IgnoreVerdict::Unmatched || is_folder {
             return own;
         }
         let mut verdicts = originals(path).into_iter().map(|it| self.verdict_of_name(&it, false));
         verdicts.find(|it| it.is_ignored()).unwrap_or(own)
     }
 
-    fn verdict_of_name(&self, path: &DrivePath, is_folder: bool) -> Verdict<'_> {
+    fn verdict_of_name(&self, path: &DrivePath, is_folder: bool) -> IgnoreVerdict<'_> {
         match self.match_given(path, is_folder) {
-            Match::Ignore(it) => return Verdict::Ignored(it.original()),
-            Match::Whitelist(_) => return Verdict::Included,
+            Match::Ignore(it) => return IgnoreVerdict::Ignored(it.original()),
+            Match::Whitelist(_) => return IgnoreVerdict::Included,
             Match::None => {}
         }
-        let found = self.match_folders(path, is_folder, Versions::All);
+        let found = self.match_folders(path, is_folder, PatternVersions::All);
         if let Match::Ignore(earlier) = found {
-            return match self.match_folders(path, is_folder, Versions::Present) {
-                Match::Ignore(it) => Verdict::Ignored(it.original()),
-                Match::None | Match::Whitelist(_) => Verdict::Retained(earlier.original()),
+            return match self.match_folders(path, is_folder, PatternVersions::Present) {
+                Match::Ignore(it) => IgnoreVerdict::Ignored(it.original()),
+                Match::None | Match::Whitelist(_) => IgnoreVerdict::Retained(earlier.original()),
             };
         }
         for path in self.earlier_paths(path) {
-            let in_folders = self.match_folders(&path, is_folder, Versions::All);
+            let in_folders = self.match_folders(&path, is_folder, PatternVersions::All);
             if let Match::Ignore(it) = self.match_given(&path, is_folder).or(in_folders) {
-                return Verdict::Retained(it.original());
+                return IgnoreVerdict::Retained(it.original());
             }
         }
-        if found.is_whitelist() { Verdict::Included } else { Verdict::Unmatched }
+        if found.is_whitelist() { IgnoreVerdict::Included } else { IgnoreVerdict::Unmatched }
     }
 
     fn match_given(&self, path: &DrivePath, is_folder: bool) -> Match<&Glob> {
@@ -250,9 +250,14 @@ impl Patterns {
     }
 
     /// The nearest folder decides that ignores a path in any version, or includes it in all.
-    fn match_folders(&self, path: &DrivePath, is_folder: bool, wanted: Versions) -> Match<&Glob> {
+    fn match_folders(
+        &self,
+        path: &DrivePath,
+        is_folder: bool,
+        wanted: PatternVersions,
+    ) -> Match<&Glob> {
         for (folder, rest) in self.above(path) {
-            let count = if wanted == Versions::All { usize::MAX } else { 1 };
+            let count = if wanted == PatternVersions::All { usize::MAX } else { 1 };
             let (mut exception, mut is_unanimous) = (None, true);
             for version in folder.versions.iter().rev().take(count) {
                 match version.matcher.matched(rest, is_folder) {
@@ -284,7 +289,7 @@ impl Patterns {
     }
 }
 
-impl Verdict<'_> {
+impl IgnoreVerdict<'_> {
     pub(crate) fn is_ignored(self) -> bool {
         matches!(self, Self::Ignored(_) | Self::Retained(_))
     }
@@ -298,7 +303,7 @@ impl Verdict<'_> {
     }
 }
 
-impl TryFrom<Vec<String>> for Version {
+impl TryFrom<Vec<String>> for PatternVersion {
     type Error = SyncError;
 
     fn try_from(lines: Vec<String>) -> Result<Self, SyncError> {
@@ -306,8 +311,8 @@ impl TryFrom<Vec<String>> for Version {
     }
 }
 
-impl From<Version> for Vec<String> {
-    fn from(version: Version) -> Self {
+impl From<PatternVersion> for Vec<String> {
+    fn from(version: PatternVersion) -> Self {
         version.lines
     }
 }
@@ -357,10 +362,10 @@ pub(crate) fn is_patterns(name: &str) -> bool {
 }
 
 /// Keeps only the actions that bring patterns here, if there are any: those say what else is wanted.
-pub(crate) fn go_first(actions: &mut Vec<Action>) {
-    let brings = |it: &&Action| {
+pub(crate) fn go_first(actions: &mut Vec<SyncAction>) {
+    let brings = |it: &&SyncAction| {
         it.side == Side::Local
-            && matches!(it.step, Step::Write(_) | Step::Move(_))
+            && matches!(it.step, SyncStep::Write(_) | SyncStep::Move(_))
             && it.path.names().next_back().is_some_and(is_patterns)
     };
     let all = actions.iter().filter(brings).map(|it| it.path.clone());
@@ -416,8 +421,8 @@ mod tests {
     }
 
     /// The patterns after scans that find `FOLDER:LINE,LINE` or `FOLDER<ORIGIN`. Those before a `|` are accepted.
-    fn after(steps: &str) -> Patterns {
-        let mut patterns = Patterns::accepting();
+    fn after(steps: &str) -> IgnorePatterns {
+        let mut patterns = IgnorePatterns::accepting();
         for step in steps.split(' ') {
             if let Some((folder, lines)) = step.split_once(':') {
                 patterns.note_version(&path(folder), &lines.replace(',', "\n")).expect(step);
@@ -432,7 +437,7 @@ mod tests {
 
     #[test]
     fn no_change_releases_what_a_pattern_has_ignored() {
-        use Verdict::{Ignored, Included, Retained, Unmatched};
+        use IgnoreVerdict::{Ignored, Included, Retained, Unmatched};
         let rows = [
             ("/:*.env | /:", "/d/a.env", Retained("*.env")),
             ("/: | /:*.env /:x", "/a.env", Retained("*.env")),

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use crate::error::at;
 use crate::scan::{MODE_BITS, item_of};
 use crate::state::FOLDER;
-use crate::{Device, SyncError};
+use crate::{SyncError, SyncedFolder};
 
 /// Most pages of changes before a pass. A drive keeps a tenth of that.
 const PAGES_MAX: usize = 1_000;
@@ -25,17 +25,17 @@ const BUSY_CHANGES_MIN: usize = 100;
 const GATHER_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
-pub(crate) struct Entry {
+pub(crate) struct RemoteEntryBody {
     #[serde(rename = "entry")]
     pub(crate) id: Id,
     pub(crate) path: DrivePath,
-    pub(crate) file: Option<File>,
+    pub(crate) file: Option<RemoteFileBody>,
     mode: Option<FileMode>,
     pub(crate) is_shared: bool,
 }
 
 #[derive(Deserialize)]
-pub(crate) struct File {
+pub(crate) struct RemoteFileBody {
     pub(crate) revision: RevisionId,
     content: BlockHash,
     size: u64,
@@ -43,28 +43,28 @@ pub(crate) struct File {
 }
 
 #[derive(Deserialize)]
-struct Listing {
-    items: Vec<Entry>,
+struct RemoteListingBody {
+    items: Vec<RemoteEntryBody>,
     next: Option<String>,
     changes: ChangeCursor,
 }
 
 #[derive(Deserialize)]
 pub(crate) struct ChangePage {
-    pub(crate) items: Vec<Change>,
+    pub(crate) items: Vec<RemoteChangeBody>,
     pub(crate) next: ChangeCursor,
     pub(crate) has_more: bool,
     latest: ChangeCursor,
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Change {
+pub(crate) struct RemoteChangeBody {
     path: DrivePath,
-    entry: Option<Entry>,
+    entry: Option<RemoteEntryBody>,
     is_tree: bool,
 }
 
-impl Device {
+impl SyncedFolder {
     /// Brings the copy up to date. It takes one request if nothing has changed.
     pub(crate) async fn pull(&mut self) -> Result<(), SyncError> {
         let known = self.state.cursor;
@@ -166,7 +166,7 @@ impl Device {
         }
         self.is_dirty |= page.next != cursor;
         self.state.cursor = Some(page.next);
-        for Change { path, entry, is_tree } in page.items {
+        for RemoteChangeBody { path, entry, is_tree } in page.items {
             let (relative, item) =
                 (self.relative(&path)?, entry.map(|it| self.item(&it)).transpose()?);
             self.scope.add(&key(&relative));
@@ -187,7 +187,7 @@ impl Device {
     async fn check_root(&mut self) -> Result<(), SyncError> {
         let root = &self.state.root;
         let given = [("path", Some(root.to_string()))];
-        let found: Entry = self.query(Method::GET, "entry", &given).await?;
+        let found: RemoteEntryBody = self.query(Method::GET, "entry", &given).await?;
         let entry = Some(found.id);
         let is_other = self.state.root_entry != entry && self.state.base.files() > 0;
         if is_other && (found.is_shared || !self.is_history_lost().await?) {
@@ -208,7 +208,7 @@ impl Device {
                 ("is_recursive", Some("true".to_owned())),
                 ("cursor", cursor),
             ];
-            let page: Listing = self.query(Method::GET, "entries", &given).await?;
+            let page: RemoteListingBody = self.query(Method::GET, "entries", &given).await?;
             for entry in page.items {
                 let item = self.item(&entry)?;
                 items.extend((!item.path.is_root()).then(|| (key(&item.path), item)));
@@ -222,7 +222,7 @@ impl Device {
         }
     }
 
-    fn item(&self, entry: &Entry) -> Result<Item, SyncError> {
+    fn item(&self, entry: &RemoteEntryBody) -> Result<Item, SyncError> {
         let mut item = Item {
             path: self.relative(&entry.path)?,
             id: Some(entry.id),
@@ -231,7 +231,7 @@ impl Device {
             is_shared: entry.is_shared || self.state.share.is_some(),
             ..Item::default()
         };
-        if let Some(File { revision, content, size, modified_at }) = entry.file {
+        if let Some(RemoteFileBody { revision, content, size, modified_at }) = entry.file {
             item = Item {
                 content: Some(content),
                 revision: Some(revision),

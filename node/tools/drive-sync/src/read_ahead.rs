@@ -9,7 +9,7 @@ use std::thread;
 use rustix::fs::{Advice, Mode, OFlags, fadvise, open};
 
 use crate::scan::hash;
-use crate::state::{Hashed, Stamp};
+use crate::state::{FileStamp, HashedFile};
 
 /// Entries of a folder that a scan reads ahead at once.
 pub(crate) const ENTRIES_AHEAD: usize = 256;
@@ -21,7 +21,7 @@ const BYTES_AHEAD: u64 = 128 << 10;
 const THREAD_FILES: usize = 32;
 
 /// Hashes the small ones of some files on several threads. Any may be left out: the scan then reads it, and meets its error.
-pub(crate) fn hash_ahead(files: &[PathBuf]) -> Vec<Hashed> {
+pub(crate) fn hash_ahead(files: &[PathBuf]) -> Vec<HashedFile> {
     if files.len() <= THREAD_FILES {
         for file in files {
             read_ahead(file, 0);
@@ -40,14 +40,14 @@ pub(crate) fn hash_ahead(files: &[PathBuf]) -> Vec<Hashed> {
     })
 }
 
-fn hash_small(files: &[PathBuf]) -> Vec<Hashed> {
+fn hash_small(files: &[PathBuf]) -> Vec<HashedFile> {
     for file in files {
         read_ahead(file, 0);
     }
     let is_small = |it: &Metadata| it.is_file() && it.len() <= BYTES_AHEAD;
     let hashed = files.iter().filter_map(|file| {
         let found = fs::symlink_metadata(file).ok().filter(is_small)?;
-        hash(file, Stamp::of(&found)).ok()
+        hash(file, FileStamp::of(&found)).ok()
     });
     hashed.collect()
 }

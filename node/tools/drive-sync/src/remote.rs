@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use boot::world;
 use bytes::Bytes;
-use client::access::Access;
+use client::access::ClusterAccess;
 use client::api::ApiError;
 use client::transport::{self, SILENCE_MAX, Transport};
 use indicatif::ProgressBar;
@@ -30,7 +30,7 @@ const RATE_MIN: u64 = 32 << 10;
 
 /// What has gone over the network.
 #[derive(Debug, Default)]
-pub struct Traffic {
+pub struct TransferStats {
     /// Requests that were answered.
     pub requests: AtomicU64,
     /// Bytes of their bodies.
@@ -43,23 +43,23 @@ pub struct Traffic {
 
 /// The drive of an account, at any of some nodes.
 #[derive(Debug)]
-pub(crate) struct Remote {
+pub(crate) struct DriveClient {
     transport: Transport,
     /// The node that has answered last.
     node: AtomicUsize,
     token: String,
-    pub(crate) traffic: Traffic,
+    pub(crate) traffic: TransferStats,
     pub(crate) progress: ProgressBar,
 }
 
 #[derive(Deserialize)]
-struct Problem {
+struct DriveProblemBody {
     code: String,
     detail: String,
 }
 
-impl Remote {
-    pub(crate) fn new(access: &Access, progress: ProgressBar) -> Result<Self, SyncError> {
+impl DriveClient {
+    pub(crate) fn new(access: &ClusterAccess, progress: ProgressBar) -> Result<Self, SyncError> {
         let (transport, token) = (access.transport()?, access.token.clone());
         let (node, traffic) = Default::default();
         Ok(Self { transport, node, token, traffic, progress })
@@ -126,12 +126,13 @@ impl Remote {
                 Ok((200..300, answer)) => return Ok(answer),
                 Ok((status @ (429 | 502..=504), answer)) => {
                     // A proxy answers in a form of its own.
-                    let code = decode(&answer).map(|it: Problem| format!(" ({})", it.code));
+                    let code =
+                        decode(&answer).map(|it: DriveProblemBody| format!(" ({})", it.code));
                     let code = code.unwrap_or_default();
                     format!("{} answers with status {status}{code}", nodes[node])
                 }
                 Ok((status, answer)) => {
-                    let Problem { code, detail } = decode(&answer)?;
+                    let DriveProblemBody { code, detail } = decode(&answer)?;
                     return Err(SyncError::Refused { status, code, detail });
                 }
                 Err(ApiError::Unavailable { last, .. }) => format!("{}: {last}", nodes[node]),

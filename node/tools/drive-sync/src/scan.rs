@@ -18,11 +18,11 @@ use entity::{Id, Time};
 
 use crate::SyncError;
 use crate::error::at;
-use crate::in_use::{Writers, database_of, has_log};
-use crate::patterns::{GIT, Patterns, Verdict, is_litter, is_patterns, is_state};
+use crate::in_use::{FilesOpenForWriting, database_of, has_log};
+use crate::patterns::{GIT, IgnorePatterns, IgnoreVerdict, is_litter, is_patterns, is_state};
 use crate::read_ahead::{ENTRIES_AHEAD, hash_ahead};
-use crate::settled::Fingerprint;
-use crate::state::{Hashed, Stamp, State};
+use crate::settled::FolderFingerprint;
+use crate::state::{FileStamp, HashedFile, SyncState};
 
 /// The bits of a mode that a device takes. No member of a shared folder can make its files writable for everyone.
 pub(crate) const MODE_BITS: u32 = 0o775;
@@ -38,7 +38,7 @@ const COARSE_TICK: Duration = Duration::from_secs(2);
 
 /// The local tree.
 #[derive(Debug, Default)]
-pub(crate) struct Scan {
+pub(crate) struct LocalScan {
     pub(crate) root: PathBuf,
     /// When it began, since 1970.
     pub(crate) began: Duration,
@@ -52,7 +52,7 @@ pub(crate) struct Scan {
     /// Whether any item has no time of creation.
     pub(crate) has_reused_ids: bool,
     /// By the keys of the files.
-    pub(crate) files: BTreeMap<String, Hashed>,
+    pub(crate) files: BTreeMap<String, HashedFile>,
     /// What is there and is not synchronized.
     pub(crate) excluded: Excluded,
     /// What could not be read, and why.
@@ -65,23 +65,23 @@ pub(crate) struct Scan {
     pub(crate) conflicts: BTreeSet<String>,
     /// Whether any file was read.
     pub(crate) has_read: bool,
-    pub(crate) patterns: Patterns,
+    pub(crate) patterns: IgnorePatterns,
     /// The paths that the base has for the folders, by their identities.
     origins: BTreeMap<Id, DrivePath>,
     /// The places at which other file systems are mounted.
     pub(crate) mounts: BTreeSet<String>,
-    pub(crate) writers: Writers,
+    pub(crate) writers: FilesOpenForWriting,
     /// The files that were read before their turn, by inode.
-    pub(crate) ahead: BTreeMap<u64, Hashed>,
+    pub(crate) ahead: BTreeMap<u64, HashedFile>,
 }
 
-impl Scan {
+impl LocalScan {
     /// Reads a folder, or a part of it.
     pub(crate) fn of(
         scope: Scope,
         root: &Path,
-        patterns: Patterns,
-        known: &State,
+        patterns: IgnorePatterns,
+        known: &SyncState,
     ) -> Result<Self, SyncError> {
         let found = fs::metadata(root).map_err(at(root))?;
         // A moved folder makes a scoped pass give up.
@@ -98,9 +98,9 @@ impl Scan {
     }
 
     /// Refuses a file that has not the content that was scanned, and yields its stamp.
-    pub(crate) fn check_unchanged(&self, path: &DrivePath) -> Result<Stamp, SyncError> {
+    pub(crate) fn check_unchanged(&self, path: &DrivePath) -> Result<FileStamp, SyncError> {
         let (file, seen) = (self.file(path), &self.files[&key(path)]);
-        let stamp = Stamp::at(&file)?.ok_or(SyncError::Changing)?;
+        let stamp = FileStamp::at(&file)?.ok_or(SyncError::Changing)?;
         // What happens to one hard link changes the stamp of the others.
         let is_same = stamp == seen.stamp
             || (stamp.has_data_of(seen.stamp) && hash(&file, stamp)?.content == seen.content);
@@ -123,12 +123,12 @@ impl Scan {
         &mut self,
         folder: &DrivePath,
         found: &Metadata,
-        known: &State,
+        known: &SyncState,
     ) -> Result<(), SyncError> {
         let here = self.file(folder);
         let entries = entries_of(&here).map_err(at(&here))?;
         let (is_covered, mut fingerprint) =
-            (self.scope.covers(&key(folder)), Fingerprint::default());
+            (self.scope.covers(&key(folder)), FolderFingerprint::default());
         let named = entries.iter().filter(|it| it.file_name().to_str().is_some_and(is_patterns));
         let mut files: Vec<_> = named.map(DirEntry::path).filter(|it| it.is_file()).collect();
         files.sort();
@@ -181,7 +181,12 @@ impl Scan {
         Ok(())
     }
 
-    fn read_new_files_ahead(&mut self, folder: &DrivePath, entries: &[DirEntry], known: &State) {
+    fn read_new_files_ahead(
+        &mut self,
+        folder: &DrivePath,
+        entries: &[DirEntry],
+        known: &SyncState,
+    ) {
         let mut files = Vec::new();
         for entry in entries.iter().take(ENTRIES_AHEAD) {
             if !known.hashed.contains_key(&entry.ino())
@@ -228,7 +233,13 @@ impl Scan {
     }
 
     /// Whether an entry is ignored. The user is told if no present pattern says so.
-    fn ignores(&mut self, path: &DrivePath, is_folder: bool, place: &str, known: &State) -> bool {
+    fn ignores(
+        &mut self,
+        path: &DrivePath,
+        is_folder: bool,
+        place: &str,
+        known: &SyncState,
+    ) -> bool {
         if is_state(path) {
             return true;
         }
@@ -237,17 +248,18 @@ impl Scan {
             && !verdict.is_ignored()
             && !self.patterns.is_included_by_given(path, is_folder)
         {
-            verdict = Verdict::Retained(pattern);
+            verdict = IgnoreVerdict::Retained(pattern);
         }
-        if verdict == Verdict::Unmatched
+        if verdict == IgnoreVerdict::Unmatched
             && is_folder
             && REPOSITORY.iter().all(|it| self.file(path).join(it).exists())
         {
-            verdict = Verdict::Ignored(GIT);
+            verdict = IgnoreVerdict::Ignored(GIT);
         }
         let why = "a git repository, which two devices would damage; use git push and git pull";
-        let note =
-            verdict.note().or_else(|| (verdict == Verdict::Ignored(GIT)).then(|| why.to_owned()));
+        let note = verdict
+            .note()
+            .or_else(|| (verdict == IgnoreVerdict::Ignored(GIT)).then(|| why.to_owned()));
         self.skipped.extend(note.map(|it| (path.to_string(), it)));
         verdict.is_ignored()
     }
@@ -257,14 +269,14 @@ impl Scan {
         path: &DrivePath,
         (entry, found): (&DirEntry, io::Result<Metadata>),
         (parent, place): (&Metadata, String),
-        known: &State,
+        known: &SyncState,
     ) -> Result<(), SyncError> {
         let key = key(path);
         let found = found.map_err(|it| SyncError::Io(entry.path(), it))?;
         let mut item = item_of(path, &found);
         self.has_reused_ids |= item.is_id_reused;
         if found.is_file() {
-            let stamp = Stamp::of(&found);
+            let stamp = FileStamp::of(&found);
             let before = known.hashed.get(&stamp.inode).filter(|it| it.stamp == stamp);
             let ahead = self.ahead.remove(&stamp.inode).filter(|it| it.stamp == stamp);
             let hashed =
@@ -329,12 +341,12 @@ pub(crate) fn since_1970(time: SystemTime) -> Duration {
 }
 
 /// Reads a file, unless it changes meanwhile.
-pub(crate) fn hash(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
+pub(crate) fn hash(path: &Path, stamp: FileStamp) -> Result<HashedFile, SyncError> {
     // Once the tick of the last write is over, any further write shows in the stamp.
     let changed = stamp.changed_at();
     let tick = if changed.subsec_nanos() == 0 { COARSE_TICK } else { TICK };
     let age = since_1970(world::wall()).abs_diff(changed);
-    let check = || Stamp::at(path)?.filter(|it| *it == stamp).ok_or(SyncError::Changing);
+    let check = || FileStamp::at(path)?.filter(|it| *it == stamp).ok_or(SyncError::Changing);
     if let Some(rest) = tick.checked_sub(age) {
         std::thread::sleep(rest);
         check()?;
@@ -344,7 +356,7 @@ pub(crate) fn hash(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
 }
 
 /// Cuts a file into blocks.
-pub(crate) fn cut(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
+pub(crate) fn cut(path: &Path, stamp: FileStamp) -> Result<HashedFile, SyncError> {
     let mut file = File::open(path).map_err(at(path))?.take(stamp.size);
     let (mut buffer, mut blocks) = (Vec::new(), Vec::new());
     loop {
@@ -364,5 +376,5 @@ pub(crate) fn cut(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
         }
     }
     let content = content_of(&blocks.iter().map(|it| it.0).collect::<Vec<_>>()).0;
-    Ok(Hashed { stamp, content, blocks })
+    Ok(HashedFile { stamp, content, blocks })
 }

@@ -7,22 +7,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{replace, take};
 
 use drive::drive::api::DrivePath;
-use drive::drive::reconcile::{Action, Item, Scope, Side, Step, key};
+use drive::drive::reconcile::{Item, Scope, Side, SyncAction, SyncStep, key};
 use tokio::sync::watch;
 
 use crate::device::Rename;
 use crate::holds::DELETES_MIN;
 use crate::marks::is_marked;
 use crate::patterns::is_patterns;
-use crate::scan::Scan;
-use crate::{Device, SyncError};
+use crate::scan::LocalScan;
+use crate::{SyncError, SyncedFolder};
 
 /// Largest new file that is downloaded without looking for its blocks in the whole folder.
 const NEW_BYTES_MAX: u64 = 16 << 20;
 
 /// What the file system has reported since a run began.
 #[derive(Debug, Default)]
-pub(crate) struct Events {
+pub(crate) struct WatchEvents {
     pub(crate) scope: Scope,
     /// Whether some folder cannot be watched.
     pub(crate) has_gaps: bool,
@@ -30,20 +30,20 @@ pub(crate) struct Events {
 
 /// What scoped passes know about the rest of the tree.
 #[derive(Debug, Default)]
-pub(crate) struct Outside {
-    pub(crate) events: Option<watch::Receiver<Events>>,
+pub(crate) struct UnscannedTree {
+    pub(crate) events: Option<watch::Receiver<WatchEvents>>,
     /// What the last run has left unsettled.
     pub(crate) unsettled: Scope,
     skipped: BTreeMap<String, String>,
     conflicts: Vec<String>,
 }
 
-impl Device {
+impl SyncedFolder {
     /// Scans and plans the scope. If that needs the whole tree, it yields none and leaves the base as it was.
     pub(crate) fn compare_scope(
         &mut self,
         renames: &[Rename],
-    ) -> Result<Option<(Scan, Vec<Action>)>, SyncError> {
+    ) -> Result<Option<(LocalScan, Vec<SyncAction>)>, SyncError> {
         if let Some(events) = &self.outside.events {
             self.scope.include(&events.borrow().scope);
         }
@@ -51,7 +51,8 @@ impl Device {
             return Ok(None);
         }
         let patterns = self.patterns.with_given(&self.options.ignored)?;
-        let mut scan = Scan::of(self.scope.clone(), &self.options.folder, patterns, &self.state)?;
+        let mut scan =
+            LocalScan::of(self.scope.clone(), &self.options.folder, patterns, &self.state)?;
         self.store.check()?;
         self.is_dirty |= scan.has_read;
         self.state.hashed.extend(scan.files.values().map(|it| (it.stamp.inode, it.clone())));
@@ -79,13 +80,13 @@ impl Device {
     }
 
     /// Whether the base has a scanned item outside of the scope: it has a hard link there, or was moved from there.
-    fn is_known_outside(&mut self, scan: &Scan) -> bool {
+    fn is_known_outside(&mut self, scan: &LocalScan) -> bool {
         let ids: BTreeSet<_> = scan.tree.values().map(|it| it.id).collect();
         self.state.base.local_ids().any(|(key, id)| ids.contains(&*id) && !scan.scope.touches(key))
     }
 
     /// Whether no link depends on what has happened outside of the scope.
-    fn is_self_contained(&self, scan: &Scan) -> bool {
+    fn is_self_contained(&self, scan: &LocalScan) -> bool {
         let remote = &self.state.remote;
         let is_doubtful = |(key, own): (&String, &Item)| {
             remote.get(key).is_some_and(|it| it.is_shared) && !is_marked(own, scan, &self.state)
@@ -95,8 +96,8 @@ impl Device {
     }
 
     /// Conflicted copies need a free name, patterns may concern any file, and any file may have the blocks of a new one.
-    fn needs_whole_tree(&self, actions: &[Action], scan: &Scan) -> bool {
-        let reaches_out = |Action { side, path, step }: &Action| {
+    fn needs_whole_tree(&self, actions: &[SyncAction], scan: &LocalScan) -> bool {
+        let reaches_out = |SyncAction { side, path, step }: &SyncAction| {
             let key = key(path);
             let is_large = self.state.remote.get(&key).is_some_and(|it| it.size > NEW_BYTES_MAX);
             // A pattern may no longer fit a folder whose letter case changes.
@@ -110,7 +111,7 @@ impl Device {
         };
         // Events may have named only a part of a mass deletion, and its hold has to count all of it.
         let deletes =
-            actions.iter().filter(|it| it.side == Side::Remote && it.step == Step::Delete);
+            actions.iter().filter(|it| it.side == Side::Remote && it.step == SyncStep::Delete);
         deletes.count() >= DELETES_MIN
             || actions.iter().any(reaches_out)
             || (actions.is_empty() && self.has_written_trash())

@@ -16,14 +16,14 @@ use serde::{Deserialize, Serialize};
 use crate::patterns::GIT;
 use crate::scan::entries_of;
 use crate::state::FOLDER;
-use crate::{Device, SyncError};
+use crate::{SyncError, SyncedFolder};
 
 /// Most threads that list folders.
 const THREADS_MAX: usize = 4;
 
 /// A tree in which nothing was left to do.
 #[derive(Debug, Deserialize, Serialize)]
-pub(crate) struct Settled {
+pub(crate) struct SettledTree {
     /// The patterns of the command line.
     pub(crate) ignored: Vec<String>,
     pub(crate) folders: Vec<(DrivePath, BlockHash)>,
@@ -33,9 +33,9 @@ pub(crate) struct Settled {
 
 /// The names and stamps of the entries of a folder.
 #[derive(Default)]
-pub(crate) struct Fingerprint(Vec<u8>);
+pub(crate) struct FolderFingerprint(Vec<u8>);
 
-impl Fingerprint {
+impl FolderFingerprint {
     pub(crate) fn add(&mut self, name: &OsStr, found: Option<&Metadata>) {
         self.0.extend_from_slice(name.as_encoded_bytes());
         self.0.push(0);
@@ -56,7 +56,7 @@ impl Fingerprint {
     }
 }
 
-impl Device {
+impl SyncedFolder {
     /// Says whether both sides are as the last run has left them, and then gives this run the notes of that one.
     pub(crate) async fn confirm_settled(&mut self) -> Result<bool, SyncError> {
         let Some(settled) = self.state.settled.take() else { return Ok(false) };
@@ -86,7 +86,7 @@ impl Device {
 fn are_unchanged(root: &Path, folders: &[(DrivePath, BlockHash)]) -> bool {
     let is_unchanged = |(path, known): &(DrivePath, BlockHash)| {
         let Ok(entries) = entries_of(&root.join(&path.as_str()[1..])) else { return false };
-        let mut fingerprint = Fingerprint::default();
+        let mut fingerprint = FolderFingerprint::default();
         for entry in entries {
             fingerprint.add(&entry.file_name(), entry.metadata().as_ref().ok());
         }

@@ -1,25 +1,25 @@
 //! Finds the shared folder that `--share` names.
 
-use client::access::Access;
+use client::access::ClusterAccess;
 use drive::drive::api::{ShareKey, fold};
 use indicatif::ProgressBar;
 use reqwest::Method;
 use serde::Deserialize;
 
 use crate::SyncError;
-use crate::remote::Remote;
+use crate::remote::DriveClient;
 
 /// Most pages of shares that are searched for a name.
 const PAGES_MAX: usize = 1_000;
 
 #[derive(Deserialize)]
-struct Page {
-    items: Vec<Share>,
+struct SharePageBody {
+    items: Vec<ShareBody>,
     next: Option<String>,
 }
 
 #[derive(Deserialize)]
-struct Share {
+struct ShareBody {
     #[serde(rename = "share")]
     key: ShareKey,
     name: String,
@@ -28,11 +28,12 @@ struct Share {
 }
 
 /// The one folder with this name or key among those that are shared with the account.
-pub(crate) async fn find(access: &Access, wanted: &str) -> Result<ShareKey, SyncError> {
-    let remote = Remote::new(access, ProgressBar::hidden())?;
+pub(crate) async fn find(access: &ClusterAccess, wanted: &str) -> Result<ShareKey, SyncError> {
+    let remote = DriveClient::new(access, ProgressBar::hidden())?;
     let (mut all, mut cursor) = (Vec::new(), None);
     for _ in 0..PAGES_MAX {
-        let page: Page = remote.query(Method::GET, "shares", &[("cursor", cursor)]).await?;
+        let page: SharePageBody =
+            remote.query(Method::GET, "shares", &[("cursor", cursor)]).await?;
         all.extend(page.items);
         cursor = page.next;
         if cursor.is_none() {
@@ -41,7 +42,8 @@ pub(crate) async fn find(access: &Access, wanted: &str) -> Result<ShareKey, Sync
     }
     // A stranger could name a folder after the key of another.
     let key = wanted.parse::<ShareKey>().ok();
-    let fits = |it: &Share| key.map_or_else(|| fold(&it.name) == fold(wanted), |key| key == it.key);
+    let fits =
+        |it: &ShareBody| key.map_or_else(|| fold(&it.name) == fold(wanted), |key| key == it.key);
     let is_file = all.extract_if(.., |it| it.is_file).filter(fits).count() > 0;
     let (found, others): (Vec<_>, Vec<_>) = all.into_iter().partition(fits);
     let (why, listed) = match &found[..] {

@@ -17,13 +17,13 @@ use entity::Id;
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use serde::{Deserialize, Serialize};
 
-use crate::discard::Discarded;
+use crate::discard::DiscardedFile;
 use crate::error::at;
-use crate::journal::Journal;
+use crate::journal::SyncJournal;
 use crate::scan::{identity, since_1970};
-use crate::settled::Settled;
+use crate::settled::SettledTree;
 use crate::status::{load, store};
-use crate::{Options, SyncError};
+use crate::{SyncError, SyncOptions};
 
 /// The name of the subfolder. It is never synchronized, at any depth.
 pub(crate) const FOLDER: &str = ".roost";
@@ -41,7 +41,7 @@ const RESERVE_BYTES: u64 = 128 << 10;
 const BUFFER_BYTES: usize = 256 << 10;
 
 #[derive(Debug, Default, Deserialize, Serialize)]
-pub(crate) struct State {
+pub(crate) struct SyncState {
     /// The account and the path that the folder belongs to.
     pub(crate) owner: String,
     pub(crate) root: DrivePath,
@@ -67,25 +67,25 @@ pub(crate) struct State {
     pub(crate) remote: Tree,
     pub(crate) base: Base,
     /// The blocks of local files, by inode.
-    pub(crate) hashed: BTreeMap<u64, Hashed>,
+    pub(crate) hashed: BTreeMap<u64, HashedFile>,
     #[serde(default)]
-    pub(crate) remembered: Remembered,
+    pub(crate) remembered: ScanCache,
     /// The keys of the deletions that wait for a confirmation.
     #[serde(default)]
     pub(crate) held_deletes: BTreeSet<String>,
     #[serde(default)]
-    pub(crate) discarded: Vec<Discarded>,
+    pub(crate) discarded: Vec<DiscardedFile>,
     /// The identity of each mark, by that of its folder.
     #[serde(default)]
     pub(crate) marks: BTreeMap<Id, Id>,
-    pub(crate) settled: Option<Settled>,
+    pub(crate) settled: Option<SettledTree>,
     #[serde(skip)]
-    pub(crate) journal: Journal,
+    pub(crate) journal: SyncJournal,
 }
 
 /// What a scan passes on to the next. Keys are the identity of a folder and a name in it, so they outlast a move of the folder.
 #[derive(Debug, Default, Deserialize, Serialize)]
-pub(crate) struct Remembered {
+pub(crate) struct ScanCache {
     /// What version 0.4 had ignored, with a path and the pattern. It stays so until the user accepts the present patterns.
     pub(crate) ignored: BTreeMap<String, (DrivePath, String)>,
     /// Likewise what it had kept out after another device had removed the pattern.
@@ -97,8 +97,8 @@ pub(crate) struct Remembered {
 
 /// What a local file held.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(crate) struct Hashed {
-    pub(crate) stamp: Stamp,
+pub(crate) struct HashedFile {
+    pub(crate) stamp: FileStamp,
     pub(crate) content: BlockHash,
     /// With their sizes.
     pub(crate) blocks: Vec<(BlockHash, u64)>,
@@ -106,14 +106,14 @@ pub(crate) struct Hashed {
 
 /// What changes with every write to a file. Times are only compared for equality, so wrong clocks do no harm.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(crate) struct Stamp {
+pub(crate) struct FileStamp {
     pub(crate) inode: u64,
     pub(crate) size: u64,
     modified: (i64, i64),
     pub(crate) changed: (i64, i64),
 }
 
-impl State {
+impl SyncState {
     /// The saved state of a folder, if it has one. It takes no lock.
     pub(crate) fn read(folder: &Path) -> Result<Option<Self>, SyncError> {
         let file = folder.join(FOLDER).join(FILE);
@@ -134,14 +134,14 @@ impl State {
     }
 }
 
-impl Remembered {
+impl ScanCache {
     /// The pattern by which version 0.4 kept a place out.
     pub(crate) fn pattern_at(&self, place: &str) -> Option<&str> {
         self.ignored.get(place).map(|it| &it.1).or(self.pinned.get(place)).map(String::as_str)
     }
 }
 
-impl Stamp {
+impl FileStamp {
     pub(crate) fn of(it: &Metadata) -> Self {
         let (modified, changed) = ((it.mtime(), it.mtime_nsec()), (it.ctime(), it.ctime_nsec()));
         Self { inode: it.ino(), size: it.len(), modified, changed }
@@ -167,7 +167,7 @@ impl Stamp {
     }
 }
 
-impl Hashed {
+impl HashedFile {
     /// The content hash that its blocks make, and their lists.
     pub(crate) fn tree(&self) -> (BlockHash, Vec<Vec<BlockHash>>) {
         content_of(&self.blocks.iter().map(|it| it.0).collect::<Vec<_>>())
@@ -189,7 +189,7 @@ pub(crate) struct StateFolder {
 }
 
 impl StateFolder {
-    pub(crate) fn open(folder: &Path) -> Result<(Self, Option<State>), SyncError> {
+    pub(crate) fn open(folder: &Path) -> Result<(Self, Option<SyncState>), SyncError> {
         fs::read_dir(folder).map_err(at(folder))?;
         let path = folder.join(FOLDER);
         fs::DirBuilder::new()
@@ -202,11 +202,15 @@ impl StateFolder {
             TryLockError::WouldBlock => SyncError::Busy(folder.to_owned()),
             TryLockError::Error(error) => at(&path)(error),
         })?;
-        Ok((Self { path, lock }, State::read(folder)?))
+        Ok((Self { path, lock }, SyncState::read(folder)?))
     }
 
     /// The state of a folder that has none yet, or has lost it.
-    pub(crate) fn first_state(&self, owner: &str, options: &Options) -> Result<State, SyncError> {
+    pub(crate) fn first_state(
+        &self,
+        owner: &str,
+        options: &SyncOptions,
+    ) -> Result<SyncState, SyncError> {
         let file = self.path.join(TARGET_FILE);
         let (root, share) = if options.path.is_none() && options.share.is_none() && file.exists() {
             let why = format!(
@@ -217,18 +221,18 @@ impl StateFolder {
         } else {
             (options.path.clone().unwrap_or_default(), options.share)
         };
-        Ok(State { owner: owner.to_owned(), root, share, ..State::default() })
+        Ok(SyncState { owner: owner.to_owned(), root, share, ..SyncState::default() })
     }
 
-    pub(crate) fn note_target(&self, state: &State) -> Result<(), SyncError> {
+    pub(crate) fn note_target(&self, state: &SyncState) -> Result<(), SyncError> {
         let (file, target) = (self.path.join(TARGET_FILE), (state.root.clone(), state.share));
         if load(&file).as_ref() == Some(&target) { Ok(()) } else { store(&file, &target) }
     }
 
     /// Refuses a folder that was moved, replaced or unmounted: all its files would seem deleted.
     pub(crate) fn check(&self) -> Result<(), SyncError> {
-        let own = Stamp::of(&self.lock.metadata().map_err(at(&self.path))?).inode;
-        let is_there = Stamp::at(&self.path.join("lock"))?.is_some_and(|it| it.inode == own);
+        let own = FileStamp::of(&self.lock.metadata().map_err(at(&self.path))?).inode;
+        let is_there = FileStamp::at(&self.path.join("lock"))?.is_some_and(|it| it.inode == own);
         is_there
             .then_some(())
             .ok_or_else(|| SyncError::Setup(format!("{} is gone", self.path.display())))
@@ -271,7 +275,7 @@ impl StateFolder {
     }
 
     /// Saves a state that has changed only within a scope.
-    pub(crate) fn save(&self, state: &mut State, scope: &Scope) -> Result<(), SyncError> {
+    pub(crate) fn save(&self, state: &mut SyncState, scope: &Scope) -> Result<(), SyncError> {
         let appended = state.append(scope, &self.path.join(FILE));
         state.journal.room_bytes = appended.map_or_else(|| self.rewrite(state), Ok)?;
         state.journal.discarded_count = state.discarded.len();
@@ -279,7 +283,7 @@ impl StateFolder {
     }
 
     /// Writes the whole state, and yields its size in bytes.
-    fn rewrite(&self, state: &State) -> Result<u64, SyncError> {
+    fn rewrite(&self, state: &SyncState) -> Result<u64, SyncError> {
         let new = self.path.join("state.new");
         let file = File::create(&new).map_err(at(&new))?;
         match encode(state, &file).and_then(|()| file.sync_all()) {
@@ -310,7 +314,7 @@ impl Write for HashingWriter<'_> {
     }
 }
 
-fn encode(state: &State, mut file: &File) -> io::Result<()> {
+fn encode(state: &SyncState, mut file: &File) -> io::Result<()> {
     let hashing = HashingWriter { file, hasher: BlockHasher::default() };
     let mut buffered = BufWriter::with_capacity(BUFFER_BYTES, hashing);
     serde_json::to_writer(&mut buffered, state)?;

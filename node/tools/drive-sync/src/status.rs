@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::at;
 use crate::patterns::ADVICE;
 use crate::state::FOLDER;
-use crate::{Summary, SyncError};
+use crate::{SyncError, SyncSummary};
 
 /// The outcome of the last run.
 const STATUS: &str = "status.json";
@@ -26,7 +26,7 @@ const REPEATS_MAX: usize = 10;
 
 /// The outcome of a run.
 #[derive(Default, Deserialize, Serialize)]
-pub(crate) struct Status {
+pub(crate) struct SyncStatus {
     /// When the last complete run ended.
     pub(crate) ended_at: Option<Time>,
     /// A line for each conflicted copy, and for what this run has left out.
@@ -49,8 +49,8 @@ pub(crate) enum Confirmation {
 /// The files by which other processes learn of the runs in a folder.
 pub(crate) struct StatusFiles(PathBuf);
 
-impl Status {
-    pub(crate) fn of(summary: &Summary) -> Self {
+impl SyncStatus {
+    pub(crate) fn of(summary: &SyncSummary) -> Self {
         let conflicts = summary.conflicts.iter().map(|it| format!("conflict: {it}"));
         let skipped = summary.skipped.iter().map(|(it, why)| format!("skipped: {it}: {why}"));
         let failed = failures(&summary.failed);
@@ -64,7 +64,7 @@ impl Status {
     }
 }
 
-impl Summary {
+impl SyncSummary {
     pub(crate) fn has_changed_patterns(&self) -> bool {
         self.skipped.values().chain(self.failed.values()).any(|it| it.ends_with(ADVICE))
     }
@@ -88,11 +88,11 @@ impl StatusFiles {
         File::create(&path).and_then(|it| it.lock().map(|()| it)).map_err(at(&path))
     }
 
-    pub(crate) fn read(&self) -> Status {
+    pub(crate) fn read(&self) -> SyncStatus {
         load(&self.0.join(STATUS)).unwrap_or_default()
     }
 
-    pub(crate) fn write(&self, status: &Status) -> Result<(), SyncError> {
+    pub(crate) fn write(&self, status: &SyncStatus) -> Result<(), SyncError> {
         // On a full disk no status is better than an old one.
         let path = self.0.join(STATUS);
         store(&path, status).inspect_err(|_| drop(fs::remove_file(&path)))
@@ -112,7 +112,7 @@ impl StatusFiles {
 
     /// The lines of `--status`.
     pub(crate) fn describe(&self) -> Vec<String> {
-        let Status { ended_at, mut notes, error, .. } = self.read();
+        let SyncStatus { ended_at, mut notes, error, .. } = self.read();
         let process = if self.is_running() { "is running" } else { "is not running" };
         let is_root = |it: &String| it.starts_with("skipped: /: ") || it.starts_with("failed: /: ");
         let last = match ended_at {
@@ -203,7 +203,9 @@ mod tests {
         fs::create_dir_all(&files.0).unwrap();
         for (path, expected) in [("/", "The last run ended"), ("/d", "All else")] {
             let skipped = [(path.to_owned(), "it waits".to_owned())].into();
-            files.write(&Status::of(&Summary { skipped, ..Summary::default() })).unwrap();
+            files
+                .write(&SyncStatus::of(&SyncSummary { skipped, ..SyncSummary::default() }))
+                .unwrap();
             assert!(files.describe()[1].starts_with(expected), "{path}");
         }
         fs::remove_dir_all(&files.0).unwrap();

@@ -27,7 +27,7 @@ use crate::act::{rename, set_attributes, sync_folder_of, with_write_access};
 use crate::download::keep_group;
 use crate::error::at;
 use crate::scan::identity;
-use crate::state::{FOLDER, Stamp, State};
+use crate::state::{FOLDER, FileStamp, SyncState};
 use crate::status::{load, store};
 
 /// Default age limit, in days: that of the drive's trash.
@@ -46,7 +46,7 @@ const UNKNOWN: u64 = u64::MAX / 2;
 
 /// The trash of a synchronized folder.
 #[derive(Debug)]
-pub(crate) struct Trash {
+pub(crate) struct LocalTrash {
     folder: PathBuf,
     root: PathBuf,
     /// The number of the current run.
@@ -70,14 +70,14 @@ pub(crate) struct TrashLimits {
 
 /// The content of `trash.json`. If it is lost, the ages start again.
 #[derive(Clone, Default, Deserialize, PartialEq, Serialize)]
-struct Retention {
+struct TrashRetention {
     limits: TrashLimits,
     /// The dates with a run, in the order in which they were seen, each with its first run.
     dates: Vec<(u64, u64)>,
 }
 
 /// A file in the trash.
-pub(crate) struct Trashed {
+pub(crate) struct TrashedFile {
     pub(crate) run: u64,
     pub(crate) at: Time,
     pub(crate) path: DrivePath,
@@ -85,7 +85,7 @@ pub(crate) struct Trashed {
     file: PathBuf,
 }
 
-impl Trash {
+impl LocalTrash {
     /// Opens the trash of a folder, and writes nothing.
     pub(crate) fn open(folder: &Path) -> Result<Self, SyncError> {
         let root = folder.join(FOLDER).join("trash");
@@ -125,7 +125,7 @@ impl Trash {
     }
 
     /// All files, the newest first.
-    pub(crate) fn list(&self) -> Result<Vec<Trashed>, SyncError> {
+    pub(crate) fn list(&self) -> Result<Vec<TrashedFile>, SyncError> {
         let mut all = Vec::new();
         for (run, time, folder) in self.runs()? {
             let mut pending = vec![(folder, DrivePath::default())];
@@ -139,7 +139,7 @@ impl Trash {
                         );
                     }
                     found => {
-                        all.extend(found.map(|it| Trashed {
+                        all.extend(found.map(|it| TrashedFile {
                             run,
                             at: time,
                             path,
@@ -166,7 +166,7 @@ impl Trash {
         let made_file = self.root.with_file_name("restored.json");
         let mut made: BTreeMap<Id, Option<Id>> = load(&made_file).unwrap_or_default();
         // Under the name of a shared file that was just deleted here, it would count as a save. A damaged state knows no saves.
-        let remote = State::read(&self.folder).ok().flatten().unwrap_or_default().remote;
+        let remote = SyncState::read(&self.folder).ok().flatten().unwrap_or_default().remote;
         let is_shared = |it: &DrivePath| remote.get(&key(it)).is_some_and(|it| it.is_shared);
         for item in self.list()?.into_iter().filter(|it| run.is_none_or(|run| it.run == run)) {
             let Some(rest) = item.path.within(wanted) else { continue };
@@ -211,7 +211,7 @@ impl Trash {
         let has_grown = self.began.swap(UNKNOWN, Relaxed) != UNKNOWN;
         self.run.fetch_add(has_grown.into(), Relaxed);
         let before = self.retention();
-        let Retention { limits, mut dates } = before.clone();
+        let TrashRetention { limits, mut dates } = before.clone();
         let limits =
             TrashLimits { days: given.days.or(limits.days), mib: given.mib.or(limits.mib) };
         let today = now_seconds() / DAY_SECONDS;
@@ -227,7 +227,7 @@ impl Trash {
         if expired > 0 || (is_due && self.bytes.load(Relaxed) > bytes_max) {
             self.shrink(if expired > 0 { dates[0].1 } else { 0 }, bytes_max, in_use)?;
         }
-        let after = Retention { limits, dates };
+        let after = TrashRetention { limits, dates };
         if after == before { Ok(()) } else { store(&self.root.with_extension("json"), &after) }
     }
 
@@ -239,7 +239,7 @@ impl Trash {
         in_use: impl FnOnce() -> BTreeSet<PathBuf>,
     ) -> Result<(), SyncError> {
         let (all, mut seen, in_use) = (self.list()?, BTreeSet::new(), LazyCell::new(in_use));
-        let counted = |it: &Trashed| it.size.max(FILE_BYTES_MIN);
+        let counted = |it: &TrashedFile| it.size.max(FILE_BYTES_MIN);
         let mut bytes: u64 = all.iter().map(counted).sum();
         // Some room is left, so that the next runs need no listing.
         let goal = if bytes > bytes_max { bytes_max / 10 * 9 } else { bytes };
@@ -275,7 +275,7 @@ impl Trash {
         self.folder.join(&path.as_str()[1..])
     }
 
-    fn retention(&self) -> Retention {
+    fn retention(&self) -> TrashRetention {
         load(&self.root.with_extension("json")).unwrap_or_default()
     }
 
@@ -328,7 +328,7 @@ fn move_file(from: &Path, to: &Path) -> Result<(), SyncError> {
     };
     copy().inspect_err(|_| drop(fs::remove_file(&partial))).map_err(at(to))?;
     rename(&partial, to).and_then(|()| sync_folder_of(to))?;
-    if Stamp::at(from)? != Some(Stamp::of(&found)) {
+    if FileStamp::at(from)? != Some(FileStamp::of(&found)) {
         return Err(SyncError::Changing);
     }
     fs::remove_file(from).map_err(at(from))

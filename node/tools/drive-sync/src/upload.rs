@@ -19,13 +19,13 @@ use serde::Deserialize;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 
-use crate::act::Target;
+use crate::act::TargetMetadata;
 use crate::error::at;
-use crate::pull::Entry;
+use crate::pull::RemoteEntryBody;
 use crate::read_ahead::read_ahead;
-use crate::remote::{Remote, decode, with_query};
-use crate::scan::Scan;
-use crate::{Device, SyncError};
+use crate::remote::{DriveClient, decode, with_query};
+use crate::scan::LocalScan;
+use crate::{SyncError, SyncedFolder};
 
 /// Bytes of blocks after which a request or a batch ends.
 const BATCH_BYTES: u64 = 4 << 20;
@@ -40,25 +40,25 @@ const PATH_WEIGHT: u64 = 256;
 const RETRIED_PARTS: usize = 30;
 
 /// A file on its way.
-struct Upload {
+struct PendingUpload {
     /// Below the synchronized folder, as the drive spells it.
     path: DrivePath,
     new: NewFile,
 }
 
 #[derive(Deserialize)]
-struct Missing {
+struct MissingBlocksBody {
     missing: Vec<BlockHash>,
 }
 
 #[derive(Deserialize)]
-struct Committed {
-    files: Vec<Written>,
+struct CommitReplyBody {
+    files: Vec<WrittenFileBody>,
     changes: Option<ChangeCursor>,
 }
 
 #[derive(Deserialize)]
-struct Written {
+struct WrittenFileBody {
     entry: Id,
     revision: RevisionId,
     conflicted_name: Option<String>,
@@ -67,13 +67,13 @@ struct Written {
     changes: Option<ChangeCursor>,
 }
 
-impl Device {
+impl SyncedFolder {
     /// Sends files. `created` has the entries of the folders that are newer than the last pull.
     pub(crate) async fn upload(
         &mut self,
-        targets: Vec<Target>,
+        targets: Vec<TargetMetadata>,
         created: &BTreeMap<String, Id>,
-        scan: &Scan,
+        scan: &LocalScan,
     ) -> Result<(), SyncError> {
         let mut uploads = Vec::new();
         for (path, Attributes { mode, modified_at }) in self.pin_replaced(targets).await? {
@@ -88,9 +88,9 @@ impl Device {
                 mode,
                 folder: Some(folder),
             });
-            uploads.extend(self.settle(&path, new)?.map(|new| Upload { path, new }));
+            uploads.extend(self.settle(&path, new)?.map(|new| PendingUpload { path, new }));
         }
-        let size = |it: &Upload| scan.tree[&key(&it.path)].size;
+        let size = |it: &PendingUpload| scan.tree[&key(&it.path)].size;
         self.remote.begin("uploading", uploads.iter().map(size).sum());
         let (remote, share) = (&Arc::clone(&self.remote), self.state.share);
         let batches = batches(&uploads, if share.is_some() { 1 } else { HASHES_MAX }, |it| {
@@ -100,13 +100,13 @@ impl Device {
             .into_iter()
             .map(|batch| singly_if_refused(batch, |it| send(it, share, scan, remote)));
         let mut sent = stream::iter(sent).buffer_unordered(AHEAD).flat_map(stream::iter);
-        while let Some((Upload { path, new }, written)) = sent.next().await {
+        while let Some((PendingUpload { path, new }, written)) = sent.next().await {
             let Some(written) = self.settle(path, written)? else { continue };
             self.summary.uploaded += 1;
             self.holds.note_upload(path);
             // The next pass finds a conflicted copy as it would that of another device.
             if written.conflicted_name.is_none() {
-                let (own, Written { entry, revision, changes, .. }) =
+                let (own, WrittenFileBody { entry, revision, changes, .. }) =
                     (&scan.tree[&key(path)], written);
                 let theirs = Item { id: Some(entry), revision: Some(revision), ..own.clone() };
                 if new.mode == own.mode {
@@ -121,7 +121,10 @@ impl Device {
     }
 
     /// Has the uploads of shared files that were replaced here pin their links and members, and yields the targets that may be sent.
-    async fn pin_replaced(&mut self, targets: Vec<Target>) -> Result<Vec<Target>, SyncError> {
+    async fn pin_replaced(
+        &mut self,
+        targets: Vec<TargetMetadata>,
+    ) -> Result<Vec<TargetMetadata>, SyncError> {
         let (mut replaced, mut ready) = (Vec::new(), Vec::new());
         for target in targets {
             let key = key(&target.0);
@@ -144,7 +147,7 @@ impl Device {
         Ok(ready)
     }
 
-    async fn pin(&self, batch: &[(Target, EntryId)]) -> Result<Vec<()>, SyncError> {
+    async fn pin(&self, batch: &[(TargetMetadata, EntryId)]) -> Result<Vec<()>, SyncError> {
         let entries = batch.iter().map(|it| it.1).collect();
         let request = PinDriveFiles { share: self.state.share, entries };
         self.remote.post_json("pins", &request).await.map(|_| vec![(); batch.len()])
@@ -153,11 +156,11 @@ impl Device {
 
 /// Streams a file into a shared folder. The request breaks off at a block that is not the scanned one.
 async fn send_whole(
-    Upload { path, new }: &Upload,
+    PendingUpload { path, new }: &PendingUpload,
     share: ShareKey,
-    scan: &Scan,
-    remote: &Remote,
-) -> Result<Written, SyncError> {
+    scan: &LocalScan,
+    remote: &DriveClient,
+) -> Result<WrittenFileBody, SyncError> {
     let (file, hashed) = (scan.file(&scan.tree[&key(path)].path), &scan.files[&key(path)]);
     let given = [
         ("base", new.base.map(|it| it.to_string())),
@@ -181,7 +184,7 @@ async fn send_whole(
         });
         request.header("content-length", hashed.stamp.size).body(Body::wrap_stream(blocks))
     };
-    let stored: Entry = tokio::select! {
+    let stored: RemoteEntryBody = tokio::select! {
         Some(error) = failed.recv() => return Err(error),
         answer = remote.send(Method::PUT, &route, hashed.stamp.size, attach) => decode(&answer?)?,
     };
@@ -189,7 +192,7 @@ async fn send_whole(
     let revision =
         stored.file.ok_or_else(|| SyncError::Answer("it is no file".to_owned()))?.revision;
     let name = stored.path.names().next_back().filter(|_| key(&stored.path) != key(&new.path));
-    Ok(Written {
+    Ok(WrittenFileBody {
         entry: stored.id,
         revision,
         conflicted_name: name.map(str::to_owned),
@@ -198,11 +201,11 @@ async fn send_whole(
 }
 
 async fn send(
-    batch: &[Upload],
+    batch: &[PendingUpload],
     share: Option<ShareKey>,
-    scan: &Scan,
-    remote: &Remote,
-) -> Result<Vec<Written>, SyncError> {
+    scan: &LocalScan,
+    remote: &DriveClient,
+) -> Result<Vec<WrittenFileBody>, SyncError> {
     if let Some(share) = share {
         return Ok(vec![send_whole(&batch[0], share, scan, remote).await?]);
     }
@@ -222,7 +225,8 @@ async fn send(
     let mut missing = BTreeSet::new();
     for hashes in hashes.chunks(HASHES_MAX) {
         let question = FindMissingBlocks { hashes: hashes.to_vec() };
-        missing.extend(remote.post::<Missing>("blocks/missing", &question).await?.missing);
+        missing
+            .extend(remote.post::<MissingBlocksBody>("blocks/missing", &question).await?.missing);
     }
 
     let blocks: Vec<_> = hashes
@@ -253,12 +257,12 @@ async fn send(
     let mut written = Vec::new();
     for files in batch.chunks(COMMITTED_MAX) {
         let commit = CommitDriveFiles { files: files.iter().map(|it| it.new.clone()).collect() };
-        let Committed { files, changes } = match remote.post("commits", &commit).await {
+        let CommitReplyBody { files, changes } = match remote.post("commits", &commit).await {
             // The rest is sent again by itself, and then meets the error first.
             Err(_) if !written.is_empty() => break,
             answer => answer?,
         };
-        written.extend(files.into_iter().map(|it| Written { changes, ..it }));
+        written.extend(files.into_iter().map(|it| WrittenFileBody { changes, ..it }));
     }
     Ok(written)
 }

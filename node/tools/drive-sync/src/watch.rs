@@ -20,10 +20,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::command::warn;
 use crate::error::at;
-use crate::patterns::Patterns;
-use crate::scoped::Events;
+use crate::patterns::IgnorePatterns;
+use crate::scoped::WatchEvents;
 use crate::state::FOLDER;
-use crate::{Device, SyncError};
+use crate::{SyncError, SyncedFolder};
 
 /// Shortest period of whole scans: events get lost in large trees, and network file systems send none.
 const SCAN_PERIOD_MIN: Duration = Duration::from_mins(2);
@@ -68,15 +68,15 @@ const POLL_PAUSE: Duration = Duration::from_millis(200);
 const RENAMES_MAX: usize = 10_000;
 
 /// The events of a folder, and the schedule of its runs.
-pub(crate) struct Watch {
+pub(crate) struct FolderWatcher {
     root: PathBuf,
     notifier: RecommendedWatcher,
     /// The folders directly in the root, with their inodes.
     folders: BTreeSet<(PathBuf, u64)>,
     seen: Arc<Notify>,
-    events: watch::Sender<Events>,
+    events: watch::Sender<WatchEvents>,
     /// Those of the last whole scan.
-    patterns: watch::Sender<Patterns>,
+    patterns: watch::Sender<IgnorePatterns>,
     began: Instant,
     /// An estimate of the time of a run with whole scans, without transfers.
     run_time: Duration,
@@ -90,15 +90,15 @@ pub(crate) struct Watch {
     retries: u32,
 }
 
-impl Watch {
-    pub(crate) fn of(device: &mut Device) -> Result<Self, SyncError> {
+impl FolderWatcher {
+    pub(crate) fn of(device: &mut SyncedFolder) -> Result<Self, SyncError> {
         let folder = &device.options.folder;
         let (root, seen) = (folder.canonicalize().map_err(at(folder))?, Arc::new(Notify::new()));
         let (sender, renames) = mpsc::channel(RENAMES_MAX);
         device.renames = Some(renames);
-        let (patterns, current) = watch::channel(Patterns::default());
+        let (patterns, current) = watch::channel(IgnorePatterns::default());
         let (prefix, wake) = (root.clone(), Arc::clone(&seen));
-        let (events, pending) = watch::channel(Events::default());
+        let (events, pending) = watch::channel(WatchEvents::default());
         device.outside.events = Some(pending);
         let reporter = events.clone();
         let handle = move |event: notify::Result<Event>| {
@@ -199,7 +199,7 @@ impl Watch {
     }
 
     /// Waits after a run until either side may have changed, or the files that the run `is_waiting` for may be free.
-    pub(crate) async fn next(&mut self, device: &mut Device, is_waiting: bool) {
+    pub(crate) async fn next(&mut self, device: &mut SyncedFolder, is_waiting: bool) {
         // One long transfer says little about the next run.
         self.last_time = self.began.elapsed().min(self.run_time * 2).min(RUN_TIME_MAX);
         if device.scope.is_whole() {
@@ -255,7 +255,7 @@ fn relative(file: &Path, root: &Path) -> Option<DrivePath> {
 }
 
 /// The highest ignored folder above a path, or else the path if it is ignored both as a file and as a folder.
-fn ignored_at(path: &DrivePath, patterns: &Patterns) -> Option<DrivePath> {
+fn ignored_at(path: &DrivePath, patterns: &IgnorePatterns) -> Option<DrivePath> {
     let all = successors(Some(path.clone()), |it| Some(it.split()?.0));
     all.filter(|it| !it.is_root() && patterns.is_ignored(it, true))
         .filter(|it| it != path || patterns.is_ignored(it, false))

@@ -6,12 +6,12 @@ use std::time::Duration;
 use reqwest::Method;
 use serde_json::json;
 
-use crate::client::{Answer, Call};
-use crate::cluster::{Ground, NODES, Specially};
+use crate::client::{ChaosAttempt, ChaosRequest};
+use crate::cluster::{NODES, NetworkMode, StartOverrides};
 use crate::error::ChaosError;
-use crate::fault::Fault;
+use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::{SERVED_MAX, Scene};
+use crate::scene::{ClusterUnderTest, SERVED_MAX};
 
 /// What is done to the clock, as libfaketime takes it, for people, and whether it is right then.
 const CLOCKS: [(&str, &str, bool); 7] = [
@@ -36,23 +36,23 @@ const WRITES: u64 = 16;
 /// A clock that calls elections does so each time. A machine that stands still for a second does, now and then.
 const TURNS: u32 = 3;
 
-pub(super) const CLOCK: Fault = Fault {
+pub(super) const CLOCK: ChaosFault = ChaosFault {
     name: "clock",
     about: "the clock of the node that leads most shards jumps by a minute and by an hour, and runs ten \
             times as fast and as slow: it leads nothing then, and keeps the time of the others",
-    ground: Ground::Loopback,
+    ground: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || machine::faketime().map(drop),
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     let file = scene.cluster.folder().join("clock");
     let set =
         |clock: &str| fs::write(&file, clock).map_err(ChaosError::io(file.display().to_string()));
     set("+0")?;
-    let specially = Specially::with_clock(&file).map_err(ChaosError::Broken)?;
+    let specially = StartOverrides::with_clock(&file).map_err(ChaosError::Broken)?;
     let node = scene.busiest()?;
     scene.cluster.kill(node)?;
     scene.cluster.start_specially(node, &specially)?;
@@ -86,7 +86,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
 }
 
 /// Waits until a node leads something, or nothing: as long as its clock is wrong it had better not.
-fn leads(scene: &mut Scene<'_>, node: usize, is_right: bool) -> Result<(), ChaosError> {
+fn leads(scene: &mut ClusterUnderTest<'_>, node: usize, is_right: bool) -> Result<(), ChaosError> {
     let what = if is_right { "it leads again" } else { "it leads nothing" };
     let url = scene.cluster.url(node).to_owned();
     let waited = scene.until(what, SERVED_MAX, |scene| {
@@ -97,7 +97,7 @@ fn leads(scene: &mut Scene<'_>, node: usize, is_right: bool) -> Result<(), Chaos
 }
 
 /// Checks that the node has the time of the others, and that the cluster still works.
-fn is_well(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
+fn is_well(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
     scene.rest(DURATION)?;
     let ahead = ahead(scene, node)?;
     if ahead.abs() > EXACT_SECONDS {
@@ -109,24 +109,24 @@ fn is_well(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
 
 /// Writes without a key, to all shards. Such a command is named by the node that it is sent to, with
 /// its time.
-fn write(scene: &Scene<'_>, node: usize) -> Result<(), Answer> {
+fn write(scene: &ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosAttempt> {
     for number in 0..WRITES {
-        let call = Call {
+        let call = ChaosRequest {
             method: Method::PUT,
             path: format!("/v2/operator/probes/{number}"),
             key: String::new(),
             body: json!({ "value": "" }),
         };
         match scene.ask(scene.operator.ask(scene.cluster.url(node), &call)) {
-            Answer::Done(_) => {}
-            other @ (Answer::Again(_) | Answer::Refused(..)) => return Err(other),
+            ChaosAttempt::Done(_) => {}
+            other @ (ChaosAttempt::Again(_) | ChaosAttempt::Refused(..)) => return Err(other),
         }
     }
     Ok(())
 }
 
 /// How many seconds the time of a node is ahead of that of another one.
-fn ahead(scene: &Scene<'_>, node: usize) -> Result<i64, ChaosError> {
+fn ahead(scene: &ClusterUnderTest<'_>, node: usize) -> Result<i64, ChaosError> {
     let seconds = |node: usize| {
         let time = scene.ask(scene.operator.clock(scene.cluster.url(node)));
         let time = time.ok_or_else(|| ChaosError::broken(format!("node {node} has no time")))?;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::cluster::{Ground, NODES};
+use crate::cluster::{NODES, NetworkMode};
 use crate::error::ChaosError;
-use crate::fault::Fault;
+use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::Scene;
-use crate::wires::Lost;
+use crate::scene::ClusterUnderTest;
+use crate::wires::BlackholeRoutes;
 
 /// How long a cut lasts: more than a node needs to notice it, and to say so.
 const DURATION: Duration = Duration::from_secs(8);
@@ -17,34 +17,36 @@ const FLAPS: usize = 6;
 const FLAP: Duration = Duration::from_secs(1);
 
 /// Ways from one node to another.
-type Ways = Vec<(usize, usize)>;
+type DirectedLinks = Vec<(usize, usize)>;
 
-pub(super) const CUT: Fault = Fault {
+pub(super) const CUT: ChaosFault = ChaosFault {
     name: "cut",
     about: "the node that leads most shards is cut off: both ways, unheard, deaf, from one other, again and \
             again; then nobody hears anybody",
-    ground: Ground::Wires,
+    ground: NetworkMode::Wires,
     passing: &[],
     unnoticed: false,
     possible: machine::has_wires,
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     let node = scene.busiest()?;
     scene.phase("alone, and only asked");
     // It has nothing to commit that could not be committed: only a quorum keeps answers back.
-    scene.write_to(&Scene::others(node));
+    scene.write_to(&ClusterUnderTest::others(node));
     scene.load_goes_on()?;
     alone(scene, node)?;
     scene.write_to(&[1, 2, 3]);
     let node = scene.busiest()?;
     scene.phase("alone");
     alone(scene, node)?;
-    for (name, ways) in [("unheard", from as fn(usize) -> Ways), ("deaf", to), ("apart", between)] {
+    for (name, ways) in
+        [("unheard", from as fn(usize) -> DirectedLinks), ("deaf", to), ("apart", between)]
+    {
         let node = scene.busiest()?;
         scene.phase(name);
-        let lost = Lost::new(&ways(node))?;
+        let lost = BlackholeRoutes::new(&ways(node))?;
         scene.rest(DURATION)?;
         drop(lost);
         scene.served()?;
@@ -52,22 +54,22 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     let node = scene.busiest()?;
     scene.phase("comes and goes");
     for _ in 0..FLAPS {
-        let lost = Lost::new(&around(node))?;
+        let lost = BlackholeRoutes::new(&around(node))?;
         scene.rest(FLAP)?;
         drop(lost);
         scene.rest(FLAP)?;
     }
     scene.served()?;
     scene.phase("everybody alone");
-    let lost = Lost::new(&(1..=NODES).flat_map(from).collect::<Vec<_>>())?;
+    let lost = BlackholeRoutes::new(&(1..=NODES).flat_map(from).collect::<Vec<_>>())?;
     scene.rest(DURATION)?;
     drop(lost);
     scene.served().map(drop)
 }
 
 /// Cuts a node off from all others. It says of itself then that it is of no use.
-fn alone(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
-    let lost = Lost::new(&around(node))?;
+fn alone(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
+    let lost = BlackholeRoutes::new(&around(node))?;
     scene.rest(DURATION)?;
     let url = scene.cluster.url(node);
     let (seen, is_ready) =
@@ -81,20 +83,20 @@ fn alone(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
     scene.served().map(drop)
 }
 
-fn around(node: usize) -> Ways {
+fn around(node: usize) -> DirectedLinks {
     [from(node), to(node)].concat()
 }
 
-fn from(node: usize) -> Ways {
-    Scene::others(node).into_iter().map(|it| (node, it)).collect()
+fn from(node: usize) -> DirectedLinks {
+    ClusterUnderTest::others(node).into_iter().map(|it| (node, it)).collect()
 }
 
-fn to(node: usize) -> Ways {
-    Scene::others(node).into_iter().map(|it| (it, node)).collect()
+fn to(node: usize) -> DirectedLinks {
+    ClusterUnderTest::others(node).into_iter().map(|it| (it, node)).collect()
 }
 
 /// The third one hears both.
-fn between(node: usize) -> Ways {
+fn between(node: usize) -> DirectedLinks {
     let other = node % NODES + 1;
     vec![(node, other), (other, node)]
 }

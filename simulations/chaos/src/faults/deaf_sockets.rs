@@ -8,14 +8,14 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, timeout};
 
 use super::slow_clients::UPGRADE;
-use crate::author::Person;
-use crate::client::Client;
-use crate::cluster::{Ground, NODES};
+use crate::author::ChaosUser;
+use crate::client::ChaosClient;
+use crate::cluster::{NODES, NetworkMode};
 use crate::error::ChaosError;
-use crate::fault::Fault;
+use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::Scene;
-use crate::wires::Guest;
+use crate::scene::ClusterUnderTest;
+use crate::wires::NamespaceClient;
 
 /// How many of each kind come to each node.
 const CLIENTS: u32 = 60;
@@ -39,29 +39,29 @@ const PACE: Duration = Duration::from_millis(50);
 /// How many sockets a node has.
 const GAUGE: &str = "roost_sockets";
 
-pub(super) const DEAF_SOCKETS: Fault = Fault {
+pub(super) const DEAF_SOCKETS: ChaosFault = ChaosFault {
     name: "deaf-sockets",
     about: "at each node 60 clients follow a feed and read nothing of it, and 60 are gone without a word, while \
             long posts are published",
-    ground: Ground::Wires,
+    ground: NetworkMode::Wires,
     passing: &[],
     unnoticed: true,
     possible: machine::has_wires,
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     let urls = scene.cluster.urls().to_vec();
-    let (anybody, mut sockets, mut guests) = (Client::new(&[]), Vec::new(), Vec::new());
-    let speaker = scene.ask(Person::register(&anybody, &urls, "speaker"))?;
-    let deaf = scene.ask(Person::register(&anybody, &urls, "deaf"))?;
+    let (anybody, mut sockets, mut guests) = (ChaosClient::new(&[]), Vec::new(), Vec::new());
+    let speaker = scene.ask(ChaosUser::register(&anybody, &urls, "speaker"))?;
+    let deaf = scene.ask(ChaosUser::register(&anybody, &urls, "deaf"))?;
     scene.ask(deaf.follow(&urls, &speaker))?;
-    let memory = |scene: &Scene<'_>| {
+    let memory = |scene: &ClusterUnderTest<'_>| {
         (1..=NODES).map(|it| scene.cluster.memory_bytes(it, "VmRSS")).collect::<Vec<_>>()
     };
     let before = memory(scene);
     for node in 1..=NODES {
-        let (guest, to) = (Guest::new(node)?, scene.cluster.address(node));
+        let (guest, to) = (NamespaceClient::new(node)?, scene.cluster.address(node));
         for _ in 0..CLIENTS {
             for from in [guest.address(), Ipv4Addr::UNSPECIFIED] {
                 sockets.push(scene.ask(follow(from, to, &deaf))?);
@@ -75,10 +75,10 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
             return Err(ChaosError::broken(format!("{url} has {open} sockets")));
         }
     }
-    guests.iter_mut().try_for_each(Guest::vanish)?;
+    guests.iter_mut().try_for_each(NamespaceClient::vanish)?;
     let (began, text, mut more, mut posts) = (Instant::now(), "x".repeat(TEXT_BYTES), 0, 0);
     let took = scene.until("nobody is left", NOTICED_MAX, |scene| {
-        let call = Person::publication(posts, &text);
+        let call = ChaosUser::publication(posts, &text);
         posts += 1;
         scene.ask(speaker.client.must(&urls, &call))?;
         for (now, then) in memory(scene).into_iter().zip(&before) {
@@ -101,7 +101,11 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
 
 /// Subscribes to a user's feed from an address of this machine, and returns once the node has
 /// confirmed.
-async fn follow(from: Ipv4Addr, to: SocketAddr, whose: &Person) -> Result<TcpStream, ChaosError> {
+async fn follow(
+    from: Ipv4Addr,
+    to: SocketAddr,
+    whose: &ChaosUser,
+) -> Result<TcpStream, ChaosError> {
     let work = async {
         let socket = TcpSocket::new_v4()?;
         socket.bind(SocketAddr::new(IpAddr::V4(from), 0))?;

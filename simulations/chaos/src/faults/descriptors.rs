@@ -3,11 +3,11 @@
 use std::net::TcpStream;
 use std::time::Duration;
 
-use crate::cluster::{Ground, NODES, Specially};
+use crate::cluster::{NODES, NetworkMode, StartOverrides};
 use crate::error::ChaosError;
-use crate::fault::Fault;
+use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::Scene;
+use crate::scene::ClusterUnderTest;
 
 /// How many files a node may have open, connections among them.
 const FILES_MAX: u32 = 256;
@@ -21,22 +21,22 @@ const DURATION: Duration = Duration::from_secs(10);
 /// How long a connection may take until the system has it.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
-pub(super) const DESCRIPTORS: Fault = Fault {
+pub(super) const DESCRIPTORS: ChaosFault = ChaosFault {
     name: "descriptors",
     about: "a node may have 256 files open, and 600 connections are opened to it; then another node is \
             killed, so that the cluster needs it",
-    ground: Ground::Loopback,
+    ground: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || machine::has("prlimit"),
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     let node = scene.anybody();
     scene.cluster.kill(node)?;
     let before = vec!["prlimit".to_owned(), format!("--nofile={FILES_MAX}:{FILES_MAX}")];
-    scene.cluster.start_specially(node, &Specially { before, ..Specially::default() })?;
+    scene.cluster.start_specially(node, &StartOverrides { before, ..StartOverrides::default() })?;
     scene.served()?;
     scene.phase("connections come");
     let address = scene.cluster.address(node);

@@ -5,12 +5,12 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::cluster::Ground;
+use crate::cluster::NetworkMode;
 use crate::error::ChaosError;
-use crate::fault::Fault;
+use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::Scene;
-use crate::tracing::Traced;
+use crate::scene::ClusterUnderTest;
+use crate::tracing::StraceGuard;
 
 /// How long a node may take to end after the error.
 const END_MAX: Duration = Duration::from_secs(10);
@@ -18,22 +18,22 @@ const END_MAX: Duration = Duration::from_secs(10);
 /// What strace adds to a line about a call that it has answered itself.
 const INJECTED: &str = "(INJECTED)";
 
-pub(super) const FSYNC: Fault = Fault {
+pub(super) const FSYNC: ChaosFault = ChaosFault {
     name: "fsync",
     about: "an fsync of any node fails, and of the one that leads most shards",
-    ground: Ground::Loopback,
+    ground: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: machine::can_trace,
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for node in [scene.anybody(), scene.busiest()?] {
         let file = scene.cluster.folder().join(format!("trace-{node}"));
         let number = scene.chance.within(2..=20);
         let error = format!("inject=fsync,fdatasync:error=EIO:when={number}");
-        let traced = Traced::start(scene.cluster.pid(node)?, &file, &[&error])?;
+        let traced = StraceGuard::start(scene.cluster.pid(node)?, &file, &[&error])?;
         let status = scene.cluster.end_within(node, END_MAX)?;
         drop(traced);
         if status.success() {

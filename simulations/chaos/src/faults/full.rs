@@ -9,13 +9,13 @@ use reqwest::Method;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::client::{Answer, Call};
-use crate::cluster::{Ground, NODES};
-use crate::disk::Disk;
+use crate::client::{ChaosAttempt, ChaosRequest};
+use crate::cluster::{NODES, NetworkMode};
+use crate::disk::SmallFileSystem;
 use crate::error::ChaosError;
-use crate::fault::Fault;
+use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::{SERVED_MAX, Scene};
+use crate::scene::{ClusterUnderTest, SERVED_MAX};
 
 /// How large a disk is, in MiB: what the log keeps for such days, what a node wants to have free, and room.
 const DISK_MIB: u32 = 256;
@@ -45,22 +45,22 @@ const RESTARTING: [&str; 3] = ["connection_broken", "no_connection", "not_ready"
 /// A probe that the load does not use.
 const PROBE: &str = "/v2/operator/probes/1";
 
-pub(super) const FULL: Fault = Fault {
+pub(super) const FULL: ChaosFault = ChaosFault {
     name: "full",
     about: "all nodes restart on nearly full disks; then the disk of the node that leads most shards is full to the \
             last byte, then all disks are",
-    ground: Ground::Loopback,
+    ground: NetworkMode::Loopback,
     passing: &["storage_full"],
     unnoticed: false,
     possible: machine::has_wires,
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for node in 1..=NODES {
         scene.cluster.signal(node, Signal::TERM)?;
         scene.cluster.end_within(node, END_MAX)?;
-        let disk = Disk::give(&scene.cluster.data(node), DISK_MIB)?;
+        let disk = SmallFileSystem::give(&scene.cluster.data(node), DISK_MIB)?;
         scene.disks.push(disk);
         scene.cluster.start(node)?;
         scene.served()?;
@@ -73,25 +73,30 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     Ok(())
 }
 
-fn fill_nearly(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn fill_nearly(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     scene.phase("all nearly full");
     scene.disks.iter().try_for_each(|it| it.fill(NEARLY_FULL_BYTES))?;
     serve_only_reads(scene)?;
     (1..=NODES).try_for_each(|node| scene.cluster.kill(node))?;
     (1..=NODES).try_for_each(|node| scene.cluster.start(node))?;
     serve_only_reads(scene)?;
-    scene.disks.iter().try_for_each(Disk::free)
+    scene.disks.iter().try_for_each(SmallFileSystem::free)
 }
 
 /// Waits until each node refuses a write and answers a read. A node that ends is not restarted, and fails this.
-fn serve_only_reads(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
-    let write = Call { method: Method::PUT, body: json!({ "value": "" }), ..Call::get(PROBE) };
+fn serve_only_reads(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
+    let write = ChaosRequest {
+        method: Method::PUT,
+        body: json!({ "value": "" }),
+        ..ChaosRequest::get(PROBE)
+    };
     for url in scene.cluster.urls().to_vec() {
         scene.until("nearly full disks serve only reads", SERVED_MAX, |scene| {
             Ok(
-                match [&write, &Call::get(PROBE)].map(|it| scene.ask(scene.operator.ask(&url, it)))
+                match [&write, &ChaosRequest::get(PROBE)]
+                    .map(|it| scene.ask(scene.operator.ask(&url, it)))
                 {
-                    [Answer::Refused(507, _), Answer::Done(_)] => Ok(()),
+                    [ChaosAttempt::Refused(507, _), ChaosAttempt::Done(_)] => Ok(()),
                     answers => Err(format!("{url}: {answers:?}")),
                 },
             )
@@ -100,7 +105,7 @@ fn serve_only_reads(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     Ok(())
 }
 
-fn fill_up(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn fill_up(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     let node = scene.busiest()?;
     scene.phase("one full");
     scene.disks[node - 1].fill(0)?;
@@ -108,15 +113,15 @@ fn fill_up(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     keep_running(scene)?;
     (1..=NODES).try_for_each(|node| read_at(scene, node))?;
     scene.phase("all full");
-    Scene::others(node).iter().try_for_each(|it| scene.disks[it - 1].fill(0))?;
+    ClusterUnderTest::others(node).iter().try_for_each(|it| scene.disks[it - 1].fill(0))?;
     keep_running(scene)?;
     scene.phase("full no more");
-    scene.disks.iter().try_for_each(Disk::free)?;
+    scene.disks.iter().try_for_each(SmallFileSystem::free)?;
     keep_running(scene)
 }
 
 /// Waits until a node leads nothing.
-fn gives_up(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
+fn gives_up(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
     let given_up = scene.until("it leads nothing", LEADING_MAX, |scene| {
         let leaders = scene.leaders()?;
         Ok(if leaders.contains(&node) { Err(format!("{leaders:?} lead")) } else { Ok(()) })
@@ -126,18 +131,18 @@ fn gives_up(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
 
 /// Reads through a node. It may have been started a moment ago, and any node may end at any moment and take the quorum
 /// with it: only then is it asked again.
-fn read_at(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
-    let call = Call::get(PROBE);
+fn read_at(scene: &mut ClusterUnderTest<'_>, node: usize) -> Result<(), ChaosError> {
+    let call = ChaosRequest::get(PROBE);
     let what = format!("node {node} reads while disks are full");
     let read = scene.until(&what, RESTART_MAX, |scene| {
         let answer = scene.ask(scene.operator.ask(scene.cluster.url(node), &call));
         let has_ended = restart_ended(scene)?;
         match answer {
-            Answer::Done(_) => Ok(Ok(())),
-            Answer::Again(code) if has_ended || RESTARTING.contains(&code.as_str()) => {
+            ChaosAttempt::Done(_) => Ok(Ok(())),
+            ChaosAttempt::Again(code) if has_ended || RESTARTING.contains(&code.as_str()) => {
                 Ok(Err(code))
             }
-            answer @ (Answer::Again(_) | Answer::Refused(..)) => {
+            answer @ (ChaosAttempt::Again(_) | ChaosAttempt::Refused(..)) => {
                 Err(ChaosError::broken(format!("{what}: {answer:?}")))
             }
         }
@@ -146,7 +151,7 @@ fn read_at(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
 }
 
 /// Restarts nodes that exit, for a while, as a service manager would.
-fn keep_running(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn keep_running(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for _ in 0..DURATION.as_millis() / POLL_INTERVAL.as_millis() {
         scene.rest(POLL_INTERVAL)?;
         restart_ended(scene)?;
@@ -155,7 +160,7 @@ fn keep_running(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
 }
 
 /// Restarts the nodes that have exited. Returns whether there were any.
-fn restart_ended(scene: &mut Scene<'_>) -> Result<bool, ChaosError> {
+fn restart_ended(scene: &mut ClusterUnderTest<'_>) -> Result<bool, ChaosError> {
     let mut has_ended = false;
     for node in 1..=NODES {
         if scene.cluster.ended(node)?.is_some() {

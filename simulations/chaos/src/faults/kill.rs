@@ -2,25 +2,25 @@
 
 use std::time::Duration;
 
-use crate::cluster::{Ground, NODES};
+use crate::cluster::{NODES, NetworkMode};
 use crate::error::ChaosError;
-use crate::fault::Fault;
-use crate::scene::Scene;
+use crate::fault::ChaosFault;
+use crate::scene::ClusterUnderTest;
 
 /// How long a node stays away.
 const AWAY: Duration = Duration::from_secs(4);
 
-pub(super) const KILL: Fault = Fault {
+pub(super) const KILL: ChaosFault = ChaosFault {
     name: "kill",
     about: "any node is killed, then the one that leads most shards, then all at once",
-    ground: Ground::Loopback,
+    ground: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || Ok(()),
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for (name, node) in [("any one", scene.anybody()), ("the busiest", scene.busiest()?)] {
         scene.phase(name);
         scene.cluster.kill(node)?;

@@ -4,10 +4,10 @@ use super::{
     clock, cut, deaf_sockets, descriptors, fsync, full, kill, memory, pause, rolling, slow_clients,
     slow_disk, strangers, weather,
 };
-use crate::fault::Fault;
+use crate::fault::ChaosFault;
 
 /// All faults, in the order in which they happen.
-pub const FAULTS: [&Fault; 14] = [
+pub const FAULTS: [&ChaosFault; 14] = [
     &kill::KILL,
     &pause::PAUSE,
     &rolling::ROLLING,

@@ -4,11 +4,11 @@ use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use crate::cluster::{Ground, Specially};
+use crate::cluster::{NetworkMode, StartOverrides};
 use crate::error::ChaosError;
-use crate::fault::Fault;
+use crate::fault::ChaosFault;
 use crate::machine;
-use crate::scene::Scene;
+use crate::scene::ClusterUnderTest;
 
 /// Memory that a node may have besides what it has when it begins, in MiB.
 const MORE_MIB: u64 = 96;
@@ -31,27 +31,27 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a connection may take until the system has it.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
-pub(super) const MEMORY: Fault = Fault {
+pub(super) const MEMORY: ChaosFault = ChaosFault {
     name: "memory",
     about: "a node may have 96 MiB of memory more than it begins with, and 4,000 bodies are sent to it that do \
             not end",
-    ground: Ground::Loopback,
+    ground: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || machine::has("prlimit"),
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     let node = scene.busiest()?;
     let settings = vec![(LAZY.0.to_owned(), LAZY.1.to_owned())];
-    let lazily = Specially { settings: settings.clone(), ..Specially::default() };
+    let lazily = StartOverrides { settings: settings.clone(), ..StartOverrides::default() };
     scene.cluster.kill(node)?;
     scene.cluster.start_specially(node, &lazily)?;
     scene.served()?;
     let bytes = scene.cluster.memory_bytes(node, "VmData") + (MORE_MIB << 20);
     let before = vec!["prlimit".to_owned(), format!("--data={bytes}:{bytes}")];
-    let specially = Specially { before, settings };
+    let specially = StartOverrides { before, settings };
     scene.cluster.kill(node)?;
     scene.cluster.start_specially(node, &specially)?;
     scene.served()?;

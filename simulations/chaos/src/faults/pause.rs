@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::cluster::Ground;
+use crate::cluster::NetworkMode;
 use crate::error::ChaosError;
-use crate::fault::Fault;
-use crate::scene::Scene;
+use crate::fault::ChaosFault;
+use crate::scene::ClusterUnderTest;
 
 /// For how long: less than it takes to notice, about as long, and far above every timeout.
 const PAUSES: [Duration; 3] =
@@ -16,17 +16,17 @@ const PAUSES: [Duration; 3] =
 /// Time between two suspensions.
 const REST: Duration = Duration::from_secs(3);
 
-pub(super) const PAUSE: Fault = Fault {
+pub(super) const PAUSE: ChaosFault = ChaosFault {
     name: "pause",
     about: "the node that leads most shards stands still for 1, 5 and 30 seconds",
-    ground: Ground::Loopback,
+    ground: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || Ok(()),
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for duration in PAUSES {
         let node = scene.busiest()?;
         scene.phase(format!("{} s", duration.as_secs()));

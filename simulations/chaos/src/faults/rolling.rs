@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::cluster::{Ground, NODES};
+use crate::cluster::{NODES, NetworkMode};
 use crate::error::ChaosError;
-use crate::fault::Fault;
-use crate::scene::Scene;
+use crate::fault::ChaosFault;
+use crate::scene::ClusterUnderTest;
 
 /// How long a node may take to end.
 const END_MAX: Duration = Duration::from_secs(20);
@@ -15,17 +15,17 @@ const END_MAX: Duration = Duration::from_secs(20);
 /// Pause before the next node.
 const REST: Duration = Duration::from_secs(3);
 
-pub(super) const ROLLING: Fault = Fault {
+pub(super) const ROLLING: ChaosFault = ChaosFault {
     name: "rolling",
     about: "every node is told to end and started again, one after the other",
-    ground: Ground::Loopback,
+    ground: NetworkMode::Loopback,
     passing: &[],
     unnoticed: false,
     possible: || Ok(()),
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for node in 1..=NODES {
         scene.cluster.signal(node, Signal::TERM)?;
         let status = scene.cluster.end_within(node, END_MAX)?;

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::cluster::{Ground, NODES};
+use crate::cluster::{NODES, NetworkMode};
 use crate::error::ChaosError;
-use crate::fault::Fault;
-use crate::scene::Scene;
+use crate::fault::ChaosFault;
+use crate::scene::ClusterUnderTest;
 
 /// How many of each kind come to each node.
 const CLIENTS: usize = 150;
@@ -35,11 +35,11 @@ pub(super) const UPGRADE: &str = "GET /connection/websocket HTTP/1.1\r\nhost: x\
                        connection: upgrade\r\nsec-websocket-version: 13\r\n\
                        sec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
 
-pub(super) const SLOW_CLIENTS: Fault = Fault {
+pub(super) const SLOW_CLIENTS: ChaosFault = ChaosFault {
     name: "slow-clients",
     about: "to each node come 150 clients that send a byte every half second, 150 that say nothing, and 150 \
             sockets on which nobody says who it is",
-    ground: Ground::Loopback,
+    ground: NetworkMode::Loopback,
     passing: &[],
     unnoticed: true,
     possible: || Ok(()),
@@ -48,7 +48,7 @@ pub(super) const SLOW_CLIENTS: Fault = Fault {
 
 /// What a slow client does.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Kind {
+enum SlowClientKind {
     /// It sends a byte now and then.
     Dripping,
     /// It says nothing.
@@ -58,17 +58,17 @@ enum Kind {
 }
 
 /// A slow client.
-struct Slow {
-    kind: Kind,
+struct SlowClient {
+    kind: SlowClientKind,
     stream: TcpStream,
 }
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     let mut slow = Vec::new();
     for node in 1..=NODES {
         for _ in 0..CLIENTS {
-            for kind in [Kind::Dripping, Kind::Silent, Kind::Socket] {
-                slow.push(Slow::new(kind, scene.cluster.address(node))?);
+            for kind in [SlowClientKind::Dripping, SlowClientKind::Silent, SlowClientKind::Socket] {
+                slow.push(SlowClient::new(kind, scene.cluster.address(node))?);
             }
         }
     }
@@ -86,22 +86,22 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     }
     scene.note(format!("the last of them was sent away after {:.1} s", last.as_secs_f64()));
     if last > GREETING_MAX {
-        let kinds = [Kind::Dripping, Kind::Silent, Kind::Socket];
+        let kinds = [SlowClientKind::Dripping, SlowClientKind::Silent, SlowClientKind::Socket];
         let left = kinds.map(|kind| (slow.iter().filter(|it| it.kind == kind).count(), kind));
         return Err(ChaosError::broken(format!("after {last:?} there are still {left:?}")));
     }
     Ok(())
 }
 
-impl Slow {
-    fn new(kind: Kind, address: SocketAddr) -> Result<Self, ChaosError> {
+impl SlowClient {
+    fn new(kind: SlowClientKind, address: SocketAddr) -> Result<Self, ChaosError> {
         let failed = || ChaosError::io("a slow client");
         let mut stream = TcpStream::connect_timeout(&address, CONNECT_MAX).map_err(failed())?;
         stream.set_nonblocking(true).map_err(failed())?;
         let says = match kind {
-            Kind::Dripping => HEAD,
-            Kind::Silent => "",
-            Kind::Socket => UPGRADE,
+            SlowClientKind::Dripping => HEAD,
+            SlowClientKind::Silent => "",
+            SlowClientKind::Socket => UPGRADE,
         };
         stream.write_all(says.as_bytes()).map_err(failed())?;
         Ok(Self { kind, stream })
@@ -109,13 +109,13 @@ impl Slow {
 
     /// Goes on, unless it was sent away.
     fn go_on(mut self) -> Option<Self> {
-        if self.kind == Kind::Dripping {
+        if self.kind == SlowClientKind::Dripping {
             self.stream.write_all(b"x").ok()?;
         }
         let mut said = [0; 1_024];
         match self.stream.read(&mut said) {
             // That it has a socket is no end.
-            Ok(1..) if self.kind == Kind::Socket => Some(self),
+            Ok(1..) if self.kind == SlowClientKind::Socket => Some(self),
             Err(error) if error.kind() == ErrorKind::WouldBlock => Some(self),
             Ok(_) | Err(_) => None,
         }

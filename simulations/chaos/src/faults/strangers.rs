@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::cluster::{Ground, NODES};
+use crate::cluster::{NODES, NetworkMode};
 use crate::error::ChaosError;
-use crate::fault::Fault;
-use crate::scene::Scene;
-use crate::stranger::{Stranger, first_datagram};
+use crate::fault::ChaosFault;
+use crate::scene::ClusterUnderTest;
+use crate::stranger::{ForeignQuicClient, first_datagram};
 
 /// How long noise goes on.
 const DURATION: Duration = Duration::from_secs(12);
@@ -36,26 +36,26 @@ const MORE_BYTES: u64 = 64 << 20;
 /// What begins a packet that claims to begin a connection: a long header, version 1.
 const INITIAL: [u8; 5] = [0xc0, 0, 0, 0, 1];
 
-pub(super) const STRANGERS: Fault = Fault {
+pub(super) const STRANGERS: ChaosFault = ChaosFault {
     name: "strangers",
     about: "clients without a certificate of the cluster come to the ports where nodes hear each other, and then \
             5,000 datagrams of noise and 250 handshakes that stop half way per second and node",
-    ground: Ground::Loopback,
+    ground: NetworkMode::Loopback,
     passing: &[],
     unnoticed: true,
     possible: || Ok(()),
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for own_certificate in [false, true] {
-        let stranger = scene.ask(async { Stranger::new(own_certificate) })?;
+        let stranger = scene.ask(async { ForeignQuicClient::new(own_certificate) })?;
         for node in 1..=NODES {
             refused(scene, &stranger, node)?;
         }
     }
     let first = scene.ask(first_datagram())?;
-    let memory = |scene: &Scene<'_>| {
+    let memory = |scene: &ClusterUnderTest<'_>| {
         (1..=NODES).map(|it| scene.cluster.memory_bytes(it, "VmRSS")).collect::<Vec<_>>()
     };
     let (before, began, mut more) = (memory(scene), Instant::now(), 0);
@@ -76,7 +76,11 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
 }
 
 /// Connects until the node has said that it refused this address.
-fn refused(scene: &mut Scene<'_>, stranger: &Stranger, node: usize) -> Result<(), ChaosError> {
+fn refused(
+    scene: &mut ClusterUnderTest<'_>,
+    stranger: &ForeignQuicClient,
+    node: usize,
+) -> Result<(), ChaosError> {
     let (to, name) = (scene.cluster.peer(node), stranger.address()?.to_string());
     let what = format!("node {node} says that it has refused {name}");
     scene
@@ -92,7 +96,7 @@ fn refused(scene: &mut Scene<'_>, stranger: &Stranger, node: usize) -> Result<()
         .map(drop)
 }
 
-fn burst(scene: &mut Scene<'_>, first: &[u8], to: SocketAddr) -> Result<(), ChaosError> {
+fn burst(scene: &mut ClusterUnderTest<'_>, first: &[u8], to: SocketAddr) -> Result<(), ChaosError> {
     let socket = || UdpSocket::bind((Ipv4Addr::LOCALHOST, 0));
     let noise = socket().map_err(ChaosError::io("a socket"))?;
     for number in 0..NOISE {

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use workload::chance::Odds;
 
-use crate::cluster::Ground;
+use crate::cluster::NetworkMode;
 use crate::error::ChaosError;
-use crate::fault::Fault;
-use crate::relay::{FAIR, Weather};
-use crate::scene::Scene;
+use crate::fault::ChaosFault;
+use crate::relay::{FAIR, NetworkFaults};
+use crate::scene::ClusterUnderTest;
 
 /// How long each weather lasts.
 const DURATION: Duration = Duration::from_secs(10);
@@ -16,26 +16,26 @@ const DURATION: Duration = Duration::from_secs(10);
 /// In a million.
 const PERCENT: u32 = 10_000;
 
-const WEATHERS: [(&str, Weather); 6] = [
-    ("5 % lost", Weather { lost: Odds(5 * PERCENT), ..FAIR }),
-    ("5 % doubled", Weather { doubled: Odds(5 * PERCENT), ..FAIR }),
-    ("1 % damaged", Weather { damaged: Odds(PERCENT), ..FAIR }),
-    ("10 % overtaken", Weather { overtaken: Odds(10 * PERCENT), ..FAIR }),
-    ("50 to 300 ms late", Weather { delay_micros: (50_000, 300_000), ..FAIR }),
-    ("30 % lost", Weather { lost: Odds(30 * PERCENT), ..FAIR }),
+const WEATHERS: [(&str, NetworkFaults); 6] = [
+    ("5 % lost", NetworkFaults { lost: Odds(5 * PERCENT), ..FAIR }),
+    ("5 % doubled", NetworkFaults { doubled: Odds(5 * PERCENT), ..FAIR }),
+    ("1 % damaged", NetworkFaults { damaged: Odds(PERCENT), ..FAIR }),
+    ("10 % overtaken", NetworkFaults { overtaken: Odds(10 * PERCENT), ..FAIR }),
+    ("50 to 300 ms late", NetworkFaults { delay_micros: (50_000, 300_000), ..FAIR }),
+    ("30 % lost", NetworkFaults { lost: Odds(30 * PERCENT), ..FAIR }),
 ];
 
-pub(super) const WEATHER: Fault = Fault {
+pub(super) const WEATHER: ChaosFault = ChaosFault {
     name: "weather",
     about: "what nodes send each other is lost, doubled, damaged, late and overtaken",
-    ground: Ground::Relays,
+    ground: NetworkMode::Relays,
     passing: &[],
     unnoticed: false,
     possible: || Ok(()),
     happen,
 };
 
-fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+fn happen(scene: &mut ClusterUnderTest<'_>) -> Result<(), ChaosError> {
     for (name, weather) in WEATHERS {
         let before = scene.terms()?;
         scene.phase(name);

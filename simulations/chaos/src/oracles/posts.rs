@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::verdict::Verdict;
-use crate::ledger::Wall;
+use super::verdict::OracleVerdict;
+use crate::ledger::AuthorHistory;
 
 /// Judges what one author wrote.
-pub(crate) fn judge(wall: &Wall) -> Verdict {
+pub(crate) fn judge(wall: &AuthorHistory) -> OracleVerdict {
     let acknowledged = wall.posts.iter().filter(|(_, it)| *it).count() as u64;
-    let mut verdict = Verdict { acknowledged, ..Verdict::default() };
+    let mut verdict = OracleVerdict { acknowledged, ..OracleVerdict::default() };
     for (whose, found) in [("of", &wall.found), ("delivered of", &wall.delivered)] {
         let whose = format!("{whose} author {}", wall.author);
         verdict += compare(&wall.posts, found, &whose);
@@ -19,8 +19,8 @@ pub(crate) fn judge(wall: &Wall) -> Verdict {
     verdict
 }
 
-fn compare(posts: &[(String, bool)], found: &[String], whose: &str) -> Verdict {
-    let mut verdict = Verdict::default();
+fn compare(posts: &[(String, bool)], found: &[String], whose: &str) -> OracleVerdict {
+    let mut verdict = OracleVerdict::default();
     let places: BTreeMap<&str, usize> =
         posts.iter().enumerate().map(|(place, (text, _))| (text.as_str(), place)).collect();
     let mut times: BTreeMap<&str, u64> = BTreeMap::new();

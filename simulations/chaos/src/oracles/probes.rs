@@ -4,12 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::verdict::Verdict;
-use crate::ledger::{Act, Operation, Outcome};
+use super::verdict::OracleVerdict;
+use crate::ledger::{ProbeAction, ProbeOperation, ProbeOperationOutcome};
 
 /// Judges all operations on one probe. The last one is a question that was asked when all others were over.
-pub(crate) fn judge(operations: &[&Operation]) -> Verdict {
-    let mut verdict = Verdict::default();
+pub(crate) fn judge(operations: &[&ProbeOperation]) -> OracleVerdict {
+    let mut verdict = OracleVerdict::default();
     let Some(end) = operations.last().and_then(|it| it.writes()) else {
         verdict.say("nobody could tell in the end what a probe holds".to_owned());
         return verdict;
@@ -40,30 +40,36 @@ pub(crate) fn judge(operations: &[&Operation]) -> Verdict {
 }
 
 /// Writes that were acknowledged, with their places and values.
-fn writes<'a>(operations: &[&'a Operation]) -> impl Iterator<Item = (&'a Operation, u64, &'a str)> {
+fn writes<'a>(
+    operations: &[&'a ProbeOperation],
+) -> impl Iterator<Item = (&'a ProbeOperation, u64, &'a str)> {
     operations.iter().filter_map(|it| match &it.act {
-        Act::Write(value) => Some((*it, it.writes()?, value.as_str())),
-        Act::Read => None,
+        ProbeAction::Write(value) => Some((*it, it.writes()?, value.as_str())),
+        ProbeAction::Read => None,
     })
 }
 
 /// Values whose writes have an unknown outcome.
-fn unknown<'a>(operations: &[&'a Operation]) -> impl Iterator<Item = &'a str> {
+fn unknown<'a>(operations: &[&'a ProbeOperation]) -> impl Iterator<Item = &'a str> {
     operations.iter().filter_map(|it| match (&it.act, &it.outcome) {
-        (Act::Write(value), Outcome::Unknown) => Some(value.as_str()),
-        (Act::Write(_), Outcome::Done { .. } | Outcome::Refused(_)) | (Act::Read, _) => None,
+        (ProbeAction::Write(value), ProbeOperationOutcome::Unknown) => Some(value.as_str()),
+        (
+            ProbeAction::Write(_),
+            ProbeOperationOutcome::Done { .. } | ProbeOperationOutcome::Refused(_),
+        )
+        | (ProbeAction::Read, _) => None,
     })
 }
 
 /// Checks that a read after N writes returns the value of the Nth.
 fn check_values<'a>(
-    operations: &[&'a Operation],
+    operations: &[&'a ProbeOperation],
     mut known: BTreeMap<u64, &'a str>,
     unknown: &BTreeSet<&str>,
-    verdict: &mut Verdict,
+    verdict: &mut OracleVerdict,
 ) {
     for operation in operations.iter().filter(|it| !it.is_write()) {
-        let Outcome::Done { writes, value } = &operation.outcome else { continue };
+        let ProbeOperationOutcome::Done { writes, value } = &operation.outcome else { continue };
         if *writes == 0 && value.is_empty() {
             continue;
         }
@@ -76,7 +82,7 @@ fn check_values<'a>(
 }
 
 /// Checks that nothing is older than what was known before it began.
-fn check_order(operations: &[&Operation], verdict: &mut Verdict) {
+fn check_order(operations: &[&ProbeOperation], verdict: &mut OracleVerdict) {
     let counted = operations.iter().filter_map(|it| Some((*it, it.writes()?)));
     let mut by_begin: Vec<_> = counted.collect();
     let mut by_end = by_begin.clone();
@@ -100,20 +106,24 @@ mod tests {
 
     use super::*;
 
-    fn operation(text: &str) -> Operation {
+    fn operation(text: &str) -> ProbeOperation {
         let words: Vec<_> = text.split(' ').collect();
         let ms = |at: usize| Duration::from_millis(words[at].parse().unwrap());
-        let act = if words[2] == "read" { Act::Read } else { Act::Write(words[2].to_owned()) };
+        let act = if words[2] == "read" {
+            ProbeAction::Read
+        } else {
+            ProbeAction::Write(words[2].to_owned())
+        };
         let outcome = match words[3] {
-            "?" => Outcome::Unknown,
-            "refused" => Outcome::Refused("overloaded".to_owned()),
-            writes => Outcome::Done {
+            "?" => ProbeOperationOutcome::Unknown,
+            "refused" => ProbeOperationOutcome::Refused("overloaded".to_owned()),
+            writes => ProbeOperationOutcome::Done {
                 writes: writes.parse().unwrap(),
                 value: words.get(4).unwrap_or(&words[2]).to_string(),
             },
         };
         let (began, ended) = (ms(0), ms(1));
-        Operation { client: 0, probe: 1, shard: 1, act, began, ended, outcome }
+        ProbeOperation { client: 0, probe: 1, shard: 1, act, began, ended, outcome }
     }
 
     /// Lines are: from, to, what is written or `read`, what came of it, what was read.

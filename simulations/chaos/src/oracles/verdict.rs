@@ -7,7 +7,7 @@ const SENTENCES_MAX: usize = 20;
 
 /// What oracles find.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Verdict {
+pub(crate) struct OracleVerdict {
     /// Writes that were acknowledged.
     pub(crate) acknowledged: u64,
     /// Those of them that are not there.
@@ -18,7 +18,7 @@ pub(crate) struct Verdict {
     pub(crate) sentences: Vec<String>,
 }
 
-impl Verdict {
+impl OracleVerdict {
     /// Something is wrong.
     pub(crate) fn say(&mut self, sentence: String) {
         if self.sentences.len() < SENTENCES_MAX {
@@ -27,7 +27,7 @@ impl Verdict {
     }
 }
 
-impl AddAssign for Verdict {
+impl AddAssign for OracleVerdict {
     fn add_assign(&mut self, other: Self) {
         self.acknowledged += other.acknowledged;
         self.lost += other.lost;

@@ -9,7 +9,7 @@ use clap::Args;
 use probe::Mutant;
 
 use super::replay;
-use crate::case::{Case, Realm};
+use crate::case::{SeedCase, WorldKind};
 use crate::scenario::Scenario;
 use crate::workloads::catalogue::names;
 
@@ -18,7 +18,7 @@ use crate::workloads::catalogue::names;
 pub struct Chosen {
     /// Which world: executors or nodes.
     #[arg(long, value_parser = realm)]
-    world: Option<Realm>,
+    world: Option<WorldKind>,
     /// The seed.
     #[arg(long, required_unless_present = "scenario")]
     seed: Option<u64>,
@@ -39,7 +39,7 @@ impl Chosen {
     /// # Errors
     ///
     /// When the file cannot be read, or no seed is given.
-    pub fn case(&self) -> io::Result<Case> {
+    pub fn case(&self) -> io::Result<SeedCase> {
         let scenario = self.scenario.as_deref().map(Scenario::read).transpose()?;
         let mut scenario = scenario.unwrap_or_default();
         scenario.choose(self.workload);
@@ -52,7 +52,7 @@ impl Chosen {
         let mutant = self
             .mutant
             .map_or_else(|| replay::mutant(scenario.mutant.as_deref()), |it| Ok(Some(it)))?;
-        Ok(Case { scenario, mutant, ..Case::new(realm, seed) })
+        Ok(SeedCase { scenario, mutant, ..SeedCase::new(realm, seed) })
     }
 }
 
@@ -82,8 +82,8 @@ pub fn range(text: &str) -> Result<Range<u64>, String> {
 /// # Errors
 ///
 /// When there is none of that name.
-pub fn realm(text: &str) -> Result<Realm, String> {
-    Realm::of(text).ok_or_else(|| "executors or nodes".to_owned())
+pub fn realm(text: &str) -> Result<WorldKind, String> {
+    WorldKind::of(text).ok_or_else(|| "executors or nodes".to_owned())
 }
 
 /// Reads the name of a workload.

@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::{arguments, jobs};
 use crate::mutants::spec::{self, Simulation};
-use crate::mutants::trial::Trial;
+use crate::mutants::trial::MutantTrial;
 
 /// The folder for the scenarios of failed trials.
 const FOUND: &str = "target/sim";
@@ -64,8 +64,8 @@ impl Mutants {
     fn run_one(&self, name: &str, simulation: &Simulation) -> bool {
         let before = cpu_seconds();
         let trial = match self.measure.clone() {
-            Some(seeds) => Trial::measure(simulation, seeds),
-            None => Trial::vote(simulation),
+            Some(seeds) => MutantTrial::measure(simulation, seeds),
+            None => MutantTrial::vote(simulation),
         };
         let cost = cpu_seconds().zip(before).map(|it| format!("{:6.2} CPU s  ", it.0 - it.1));
         println!("{name:<30} {}{trial}", cost.unwrap_or_default());

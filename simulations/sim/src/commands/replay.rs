@@ -9,7 +9,7 @@ use probe::Mutant;
 use tracing_subscriber::EnvFilter;
 
 use super::arguments::{self, Chosen};
-use crate::case::{Look, Realm};
+use crate::case::{ObservationOptions, WorldKind};
 
 /// Runs one seed again, and shows as much of it as is wanted.
 #[derive(Args, Clone, Debug)]
@@ -60,7 +60,7 @@ impl Replay {
             logs.without_time().with_ansi(false).init();
         }
         let (is_printed, is_drawn) = (self.trace, self.visual.is_some());
-        let ran = case.look(Look { is_printed, until: self.until, is_drawn });
+        let ran = case.look(ObservationOptions { is_printed, until: self.until, is_drawn });
         println!("{}", ran.line);
         if let Some(path) = self.visual {
             fs::write(path, ran.timeline.page(&ran.line, ran.finding.as_ref()))?;
@@ -70,8 +70,8 @@ impl Replay {
 }
 
 /// The world that a file or the command line names.
-pub(super) fn realm(name: Option<&str>) -> io::Result<Realm> {
-    let named = name.map_or(Some(Realm::Nodes), Realm::of);
+pub(super) fn realm(name: Option<&str>) -> io::Result<WorldKind> {
+    let named = name.map_or(Some(WorldKind::Nodes), WorldKind::of);
     named.ok_or_else(|| io::Error::other("there is no such world"))
 }
 

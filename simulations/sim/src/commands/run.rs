@@ -9,9 +9,9 @@ use clap::Args;
 use probe::Mutant;
 
 use super::{arguments, jobs};
-use crate::case::{Case, Realm};
+use crate::case::{SeedCase, WorldKind};
 use crate::scenario::Scenario;
-use crate::tally::Tally;
+use crate::tally::SeedTotals;
 
 /// Runs one seed after another, and prints those that find something.
 #[derive(Args, Clone, Debug)]
@@ -20,7 +20,7 @@ use crate::tally::Tally;
 pub struct Run {
     /// Which world: executors or nodes. Both, if none is named.
     #[arg(long, value_parser = arguments::realm)]
-    world: Option<Realm>,
+    world: Option<WorldKind>,
     /// Seeds from the first one to before the second one.
     #[arg(long, value_parser = arguments::range, default_value = "0..1000000000")]
     seeds: Range<u64>,
@@ -73,7 +73,7 @@ impl Run {
     /// When a process cannot be started.
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
     pub fn run(&self) -> io::Result<bool> {
-        let mut tally = Tally::default();
+        let mut tally = SeedTotals::default();
         let is_clean = if self.jobs <= 1 {
             self.sweep(&mut tally)?
         } else {
@@ -94,22 +94,22 @@ impl Run {
     }
 
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
-    fn sweep(&self, tally: &mut Tally) -> io::Result<bool> {
+    fn sweep(&self, tally: &mut SeedTotals) -> io::Result<bool> {
         let is_over = timer(self.minutes);
         let (mut count, mut wrong) = (0, 0);
         let scenario = self.scenario.as_deref().map(Scenario::read).transpose()?;
         let mut scenario = scenario.unwrap_or_default();
         scenario.choose(self.workload);
         scenario.nodes = self.nodes.or(scenario.nodes);
-        let named = scenario.world.as_deref().and_then(Realm::of);
-        let realms = self.world.or(named).map_or_else(|| Realm::ALL.to_vec(), |it| vec![it]);
+        let named = scenario.world.as_deref().and_then(WorldKind::of);
+        let realms = self.world.or(named).map_or_else(|| WorldKind::ALL.to_vec(), |it| vec![it]);
         for seed in self.seeds.clone() {
             for realm in &realms {
-                let case = Case {
+                let case = SeedCase {
                     scenario: scenario.clone(),
                     mutant: self.mutant,
                     is_usual: self.usual,
-                    ..Case::new(*realm, seed)
+                    ..SeedCase::new(*realm, seed)
                 };
                 let ran = case.run();
                 tally.add(*realm, &ran);

@@ -7,9 +7,9 @@ use std::time::Duration;
 use clap::Args;
 
 use super::arguments::Chosen;
-use crate::case::Case;
+use crate::case::SeedCase;
 use crate::scenario::Scenario;
-use crate::shrink::Shrinking;
+use crate::shrink::Shrinker;
 
 /// Takes faults, workloads, clients and operations away from a failing seed while the same oracle fails.
 #[derive(Args, Clone, Debug)]
@@ -43,13 +43,12 @@ impl Shrink {
     pub fn run(&self) -> io::Result<bool> {
         let case = self.chosen.case()?;
         let (time, runs) = (Duration::from_secs(self.seconds), self.runs.unwrap_or(u64::MAX));
-        let narrowed = |scenario: &Scenario| Case { scenario: scenario.clone(), ..case };
+        let narrowed = |scenario: &Scenario| SeedCase { scenario: scenario.clone(), ..case };
         let trial = |scenario: &Scenario| {
             let ran = narrowed(scenario).run();
             (ran.finding.map(|it| it.oracle), ran.events)
         };
-        let Some(mut shrinking) = Shrinking::of(case.explicit().scenario, &trial, time, runs)
-        else {
+        let Some(mut shrinking) = Shrinker::of(case.explicit().scenario, &trial, time, runs) else {
             println!("nothing is wrong with {case}");
             return Ok(false);
         };

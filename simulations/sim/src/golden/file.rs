@@ -5,8 +5,8 @@ use std::{fs, io};
 
 use entity::registry::Registry;
 
-use super::script::{self, Line};
-use super::stage::Stage;
+use super::script::{self, ScriptLine};
+use super::stage::ScriptRunner;
 use super::transcript;
 
 /// What is shown of two texts that differ, in lines.
@@ -31,14 +31,14 @@ pub fn scripts(folder: &Path) -> io::Result<Vec<PathBuf>> {
 ///
 /// The number of a line, and what is wrong with it.
 pub fn perform(text: &str, registry: Registry) -> Result<String, String> {
-    let mut stage = Stage::new(registry);
+    let mut stage = ScriptRunner::new(registry);
     let mut written = String::new();
     for (index, text) in text.lines().enumerate() {
         let at = |error: String| format!("line {}: {error}", index + 1);
         let Some(line) = script::line(text).map_err(at)? else { continue };
         written += text;
         written += "\n";
-        if let Line::Act(act) = line {
+        if let ScriptLine::Act(act) = line {
             for line in performed(&mut stage, &act).map_err(at)? {
                 written.extend(["  ", &stage.names.restore(&line), "\n"]);
             }
@@ -47,7 +47,7 @@ pub fn perform(text: &str, registry: Registry) -> Result<String, String> {
     Ok(written)
 }
 
-fn performed(stage: &mut Stage, act: &script::Act) -> Result<Vec<String>, String> {
+fn performed(stage: &mut ScriptRunner, act: &script::ScriptAction) -> Result<Vec<String>, String> {
     let answer = stage.perform(act)?;
     let mut lines: Vec<_> = answer.map(|it| format!("= {it}")).into_iter().collect();
     for record in stage.shard.take_records() {

@@ -8,11 +8,11 @@ const PRINTED_CHARS_MIN: usize = 26;
 
 /// What scripts write as `$name`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Names {
+pub struct ScriptVariables {
     texts: BTreeMap<String, String>,
 }
 
-impl Names {
+impl ScriptVariables {
     /// Gives a text a name. The last text of a name counts.
     pub fn bind(&mut self, name: &str, text: &str) {
         self.texts.insert(name.to_owned(), text.to_owned());
@@ -54,7 +54,7 @@ mod tests {
 
     #[test]
     fn names_are_replaced_and_restored() {
-        let mut names = Names::default();
+        let mut names = ScriptVariables::default();
         names.bind("a", &"x".repeat(26));
         names.bind("b_1", "short");
         let long = "x".repeat(26);

@@ -12,12 +12,12 @@ const NUMBER: u64 = 7;
 const DEPTH_MAX: usize = 16;
 
 /// The schema of a type, with all that it refers to.
-pub struct Form {
+pub struct SampleSchema {
     schema: Value,
     definitions: Map<String, Value>,
 }
 
-impl Form {
+impl SampleSchema {
     /// Reads the schema of a layout.
     pub fn of(layout: &Layout) -> Self {
         let mut generator = SchemaSettings::draft2020_12().into_generator();
@@ -103,7 +103,7 @@ impl Form {
 }
 
 /// What tells the variants of an enum apart: the name in its JSON. Other values have none.
-pub fn variant(value: &Value, layout: &Form) -> Option<String> {
+pub fn variant(value: &Value, layout: &SampleSchema) -> Option<String> {
     layout.schema.get("oneOf").or_else(|| layout.schema.get("enum"))?;
     match value {
         Value::String(name) => Some(name.clone()),

@@ -4,20 +4,20 @@ use std::time::Duration;
 
 /// One line of a script.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Line {
+pub enum ScriptLine {
     /// Nothing to do: narration, or an empty line.
     Narration,
     /// Something to do.
-    Act(Act),
+    Act(ScriptAction),
 }
 
 /// Something that a script does.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Act {
+pub enum ScriptAction {
     /// Names the next account.
     User(String),
     /// Sends a command or a query to an entity, and waits for the answer.
-    Request(Asked),
+    Request(ScriptRequest),
     /// Lets time pass.
     Pass(Duration),
     /// Ends the executor without a word; another one takes over.
@@ -26,11 +26,11 @@ pub enum Act {
 
 /// A request as it is written: names are not replaced yet.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Asked {
+pub struct ScriptRequest {
     /// Who asks.
-    pub caller: Speaker,
+    pub caller: ScriptCaller,
     /// Whether it may change something.
-    pub way: Way,
+    pub way: ScriptRequestKind,
     /// Name of the kind.
     pub kind: String,
     /// Text of the key.
@@ -40,12 +40,12 @@ pub struct Asked {
     /// Its JSON.
     pub json: String,
     /// What is kept of the reply.
-    pub binding: Option<Binding>,
+    pub binding: Option<VariableBinding>,
 }
 
 /// Who asks.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Speaker {
+pub enum ScriptCaller {
     /// A person with the operator's token.
     Operator,
     /// Someone without any token.
@@ -56,7 +56,7 @@ pub enum Speaker {
 
 /// How an entity is asked.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Way {
+pub enum ScriptRequestKind {
     /// By a command.
     Call,
     /// By a query.
@@ -65,7 +65,7 @@ pub enum Way {
 
 /// ` -> $name` or ` -> $name .field`.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Binding {
+pub struct VariableBinding {
     /// The name.
     pub name: String,
     /// Which field of the reply, or the whole reply, which must be a string then.
@@ -77,40 +77,42 @@ pub struct Binding {
 /// # Errors
 ///
 /// What is wrong with it.
-pub fn line(text: &str) -> Result<Option<Line>, String> {
+pub fn line(text: &str) -> Result<Option<ScriptLine>, String> {
     if text.starts_with("  ") {
         return Ok(None);
     }
     if text.is_empty() || text.starts_with('#') {
-        return Ok(Some(Line::Narration));
+        return Ok(Some(ScriptLine::Narration));
     }
-    act(text).map(|act| Some(Line::Act(act)))
+    act(text).map(|act| Some(ScriptLine::Act(act)))
 }
 
-fn act(text: &str) -> Result<Act, String> {
+fn act(text: &str) -> Result<ScriptAction, String> {
     let (first, rest) = word(text);
     match first {
-        "user" if !rest.is_empty() => Ok(Act::User(rest.to_owned())),
-        "pass" => duration(rest).map(Act::Pass).ok_or(format!("`{rest}` is no time, as 60s is")),
-        "crash" => Ok(Act::Crash),
+        "user" if !rest.is_empty() => Ok(ScriptAction::User(rest.to_owned())),
+        "pass" => {
+            duration(rest).map(ScriptAction::Pass).ok_or(format!("`{rest}` is no time, as 60s is"))
+        }
+        "crash" => Ok(ScriptAction::Crash),
         "as" => {
             let (who, rest) = word(rest);
             let caller = match who {
-                "operator" => Speaker::Operator,
-                "anyone" => Speaker::Anyone,
-                account => Speaker::Account(account.to_owned()),
+                "operator" => ScriptCaller::Operator,
+                "anyone" => ScriptCaller::Anyone,
+                account => ScriptCaller::Account(account.to_owned()),
             };
             let (way, rest) = word(rest);
             asked(caller, way, rest)
         }
-        way => asked(Speaker::Operator, way, rest),
+        way => asked(ScriptCaller::Operator, way, rest),
     }
 }
 
-fn asked(caller: Speaker, way: &str, text: &str) -> Result<Act, String> {
+fn asked(caller: ScriptCaller, way: &str, text: &str) -> Result<ScriptAction, String> {
     let way = match way {
-        "call" => Way::Call,
-        "ask" => Way::Ask,
+        "call" => ScriptRequestKind::Call,
+        "ask" => ScriptRequestKind::Ask,
         other => return Err(format!("`{other}` is nothing that a script can do")),
     };
     let (text, binding) = match text.rsplit_once(" -> $") {
@@ -120,7 +122,7 @@ fn asked(caller: Speaker, way: &str, text: &str) -> Result<Act, String> {
     let binding = binding.map(|it| {
         let (name, field) = word(it);
         let field = field.strip_prefix('.').map(ToOwned::to_owned);
-        Binding { name: name.to_owned(), field }
+        VariableBinding { name: name.to_owned(), field }
     });
     let ((kind, rest), name_at) = (word(text), |rest| word(rest));
     let (key, rest) = name_at(rest);
@@ -129,7 +131,7 @@ fn asked(caller: Speaker, way: &str, text: &str) -> Result<Act, String> {
         return Err("expected kind, key, name and JSON".to_owned());
     }
     let [kind, key, name, json] = [kind, key, name, json].map(ToOwned::to_owned);
-    Ok(Act::Request(Asked { caller, way, kind, key, name, json, binding }))
+    Ok(ScriptAction::Request(ScriptRequest { caller, way, kind, key, name, json, binding }))
 }
 
 /// The first word, and the rest.
@@ -159,25 +161,42 @@ mod tests {
     fn lines_are_understood() {
         let asked = |caller, way, binding| {
             let [kind, key, name, json] = ["a.b", "$ann", "Do", "{\"x\": 1}"].map(str::to_owned);
-            Ok(Some(Line::Act(Act::Request(Asked { caller, way, kind, key, name, json, binding }))))
+            Ok(Some(ScriptLine::Act(ScriptAction::Request(ScriptRequest {
+                caller,
+                way,
+                kind,
+                key,
+                name,
+                json,
+                binding,
+            }))))
         };
         let binding = |field: Option<&str>| {
-            Some(Binding { name: "x".into(), field: field.map(str::to_owned) })
+            Some(VariableBinding { name: "x".into(), field: field.map(str::to_owned) })
         };
-        let ann = Speaker::Account("$ann".into());
+        let ann = ScriptCaller::Account("$ann".into());
         let cases = [
-            ("", Ok(Some(Line::Narration))),
-            ("# Hm.", Ok(Some(Line::Narration))),
+            ("", Ok(Some(ScriptLine::Narration))),
+            ("# Hm.", Ok(Some(ScriptLine::Narration))),
             ("  = ok", Ok(None)),
-            ("user ann", Ok(Some(Line::Act(Act::User("ann".into()))))),
-            ("crash", Ok(Some(Line::Act(Act::Crash)))),
-            ("pass 2m", Ok(Some(Line::Act(Act::Pass(Duration::from_mins(2)))))),
-            ("call a.b $ann Do {\"x\": 1}", asked(Speaker::Operator, Way::Call, None)),
-            ("as anyone ask a.b $ann Do {\"x\": 1}", asked(Speaker::Anyone, Way::Ask, None)),
-            ("as $ann call a.b $ann Do {\"x\": 1} -> $x", asked(ann, Way::Call, binding(None))),
+            ("user ann", Ok(Some(ScriptLine::Act(ScriptAction::User("ann".into()))))),
+            ("crash", Ok(Some(ScriptLine::Act(ScriptAction::Crash)))),
+            ("pass 2m", Ok(Some(ScriptLine::Act(ScriptAction::Pass(Duration::from_mins(2)))))),
+            (
+                "call a.b $ann Do {\"x\": 1}",
+                asked(ScriptCaller::Operator, ScriptRequestKind::Call, None),
+            ),
+            (
+                "as anyone ask a.b $ann Do {\"x\": 1}",
+                asked(ScriptCaller::Anyone, ScriptRequestKind::Ask, None),
+            ),
+            (
+                "as $ann call a.b $ann Do {\"x\": 1} -> $x",
+                asked(ann, ScriptRequestKind::Call, binding(None)),
+            ),
             (
                 "call a.b $ann Do {\"x\": 1} -> $x .y",
-                asked(Speaker::Operator, Way::Call, binding(Some("y"))),
+                asked(ScriptCaller::Operator, ScriptRequestKind::Call, binding(Some("y"))),
             ),
         ];
         for (text, expected) in cases {

@@ -10,25 +10,31 @@ use serde_json::Value;
 use simulator::single_shard::SingleShard;
 use workload::Call;
 
-use super::names::Names;
-use super::script::{Act, Asked, Binding, Speaker, Way};
+use super::names::ScriptVariables;
+use super::script::{
+    ScriptAction, ScriptCaller, ScriptRequest, ScriptRequestKind, VariableBinding,
+};
 
 /// What every line of a script takes.
 const LINE_DURATION: Duration = Duration::from_millis(1);
 
 /// One shard, and the names that a script has given.
-pub struct Stage {
+pub struct ScriptRunner {
     /// The shard.
     pub shard: SingleShard,
     /// Short names.
-    pub names: Names,
+    pub names: ScriptVariables,
     users: u128,
 }
 
-impl Stage {
+impl ScriptRunner {
     /// An empty shard.
     pub fn new(registry: Registry) -> Self {
-        Self { shard: SingleShard::new(Arc::new(registry)), names: Names::default(), users: 0 }
+        Self {
+            shard: SingleShard::new(Arc::new(registry)),
+            names: ScriptVariables::default(),
+            users: 0,
+        }
     }
 
     /// Performs an act, and yields the answer in readable form if it has one.
@@ -36,21 +42,21 @@ impl Stage {
     /// # Errors
     ///
     /// What is wrong with the act.
-    pub fn perform(&mut self, act: &Act) -> Result<Option<String>, String> {
+    pub fn perform(&mut self, act: &ScriptAction) -> Result<Option<String>, String> {
         self.shard.now = self.shard.now + LINE_DURATION;
         match act {
-            Act::User(name) => {
+            ScriptAction::User(name) => {
                 self.users += 1;
                 self.names.bind(name, &Id(self.users).to_string());
             }
-            Act::Request(asked) => return self.request(asked).map(Some),
-            Act::Pass(duration) => self.shard.pass(*duration),
-            Act::Crash => self.shard.restart(),
+            ScriptAction::Request(asked) => return self.request(asked).map(Some),
+            ScriptAction::Pass(duration) => self.shard.pass(*duration),
+            ScriptAction::Crash => self.shard.restart(),
         }
         Ok(None)
     }
 
-    fn request(&mut self, asked: &Asked) -> Result<String, String> {
+    fn request(&mut self, asked: &ScriptRequest) -> Result<String, String> {
         let (request, names) = (self.encode(asked)?, (request_names(asked)));
         let outcome = match self.shard.send(request) {
             Answer::Outcome(outcome) => outcome,
@@ -64,26 +70,32 @@ impl Stage {
         Ok(text)
     }
 
-    fn encode(&self, asked: &Asked) -> Result<Call, String> {
+    fn encode(&self, asked: &ScriptRequest) -> Result<Call, String> {
         let (family, entry) = entry(&self.shard.registry, &request_names(asked))?;
         let key = self.names.replace(&asked.key)?;
         let key = (family.key_of)(&key).ok_or(format!("`{key}` is no key of {}", family.name))?;
         let caller = match &asked.caller {
-            Speaker::Operator => Caller::Operator,
-            Speaker::Anyone => Caller::Anyone,
-            Speaker::Account(text) => {
+            ScriptCaller::Operator => Caller::Operator,
+            ScriptCaller::Anyone => Caller::Anyone,
+            ScriptCaller::Account(text) => {
                 let id = self.names.replace(text)?.parse();
                 Caller::Account(id.map_err(|error| format!("`{text}`: {error}"))?)
             }
         };
         let body = entry.layouts.request.encode(&self.names.replace(&asked.json)?)?;
         let to = Address { kind: family.tag, key };
-        Ok(Call { to, caller, tag: entry.tag, body, is_command: matches!(asked.way, Way::Call) })
+        Ok(Call {
+            to,
+            caller,
+            tag: entry.tag,
+            body,
+            is_command: matches!(asked.way, ScriptRequestKind::Call),
+        })
     }
 }
 
 /// Lets a test run routes and channels on what a script has stored.
-impl workload::Asked for Stage {
+impl workload::Asked for ScriptRunner {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         match self.shard.send(call) {
             Answer::Outcome(outcome) => Ok(outcome),
@@ -101,28 +113,28 @@ impl workload::Asked for Stage {
 }
 
 /// What names a request in the registry: kind, way, command or query.
-struct RequestNames<'a>(&'a str, Way, &'a str);
+struct RequestNames<'a>(&'a str, ScriptRequestKind, &'a str);
 
-fn request_names(asked: &Asked) -> RequestNames<'_> {
+fn request_names(asked: &ScriptRequest) -> RequestNames<'_> {
     RequestNames(&asked.kind, asked.way, &asked.name)
 }
 
 fn entry<'a>(
     registry: &'a Registry,
     RequestNames(kind, way, name): &RequestNames<'_>,
-) -> Result<(&'a entity::registry::Family, &'a Entry), String> {
+) -> Result<(&'a entity::registry::KindDescriptor, &'a Entry), String> {
     let mut kinds = registry.kinds();
     let family = kinds.find(|it| it.name == *kind).ok_or(format!("no kind is named {kind}"))?;
     let entries = match way {
-        Way::Call => &family.commands,
-        Way::Ask => &family.queries,
+        ScriptRequestKind::Call => &family.commands,
+        ScriptRequestKind::Ask => &family.queries,
     };
     let entry = entries.iter().find(|it| it.name == *name);
     Ok((family, entry.ok_or(format!("{kind} has no {name} in its contract"))?))
 }
 
 /// The text that a reply gives a name to.
-fn bound(binding: &Binding, reply: &str) -> Result<String, String> {
+fn bound(binding: &VariableBinding, reply: &str) -> Result<String, String> {
     let reply: Value = serde_json::from_str(reply).map_err(|error| error.to_string())?;
     let value = match &binding.field {
         Some(field) => &reply[field.as_str()],

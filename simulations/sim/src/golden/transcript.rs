@@ -4,9 +4,9 @@ use bytes::Bytes;
 use cluster::envelope::{DeadLetter, Envelope};
 use cluster::events::Published;
 use cluster::record::{Record, Write};
-use cluster::reply::Reply;
+use cluster::reply::InternalReply;
 use cluster::storage::{self, Class};
-use entity::registry::{Family, Registry};
+use entity::registry::{KindDescriptor, Registry};
 use entity::transaction::Part;
 use entity::{Address, Data, Key, Offset, data};
 use simulator::describe;
@@ -22,7 +22,7 @@ pub fn lines(registry: &Registry, record: &Record) -> Result<Vec<String>, String
     for write in &record.writes {
         let verb = if write.value.is_some() { "put" } else { "remove" };
         let size = write.value.as_ref().map_or(String::new(), |it| format!(", {} B", it.len()));
-        let (row, details) = Rows { registry }.show(write)?;
+        let (row, details) = RowFormatter { registry }.show(write)?;
         lines.push(format!("  {verb} {row}{size}"));
         lines.extend(details.into_iter().map(|it| format!("    {it}")));
     }
@@ -30,15 +30,15 @@ pub fn lines(registry: &Registry, record: &Record) -> Result<Vec<String>, String
 }
 
 /// Shows rows of kinds that are in a registry.
-struct Rows<'a> {
+struct RowFormatter<'a> {
     registry: &'a Registry,
 }
 
 /// A row, and lines about what is in it.
-type Shown = (String, Vec<String>);
+type FormattedRow = (String, Vec<String>);
 
-impl Rows<'_> {
-    fn show(&self, write: &Write) -> Result<Shown, String> {
+impl RowFormatter<'_> {
+    fn show(&self, write: &Write) -> Result<FormattedRow, String> {
         match storage::class_of(&write.key) {
             Some(class) => match self.of_event_log(class, write)? {
                 Some(shown) => Ok((shown, Vec::new())),
@@ -59,7 +59,7 @@ impl Rows<'_> {
         Ok(format!("{entity} {part}"))
     }
 
-    fn of_executor(&self, class: u8, write: &Write) -> Result<Shown, String> {
+    fn of_executor(&self, class: u8, write: &Write) -> Result<FormattedRow, String> {
         let strange = || format!("a row of class {class} with another layout");
         let is = |it: Class| class == it as u8;
         let key = &write.key;
@@ -69,7 +69,7 @@ impl Rows<'_> {
             let Some(row) = &write.value else {
                 return Ok((format!("replies from {from}"), details));
             };
-            let replies = Reply::all_of(row).ok_or_else(strange)?.into_iter();
+            let replies = InternalReply::all_of(row).ok_or_else(strange)?.into_iter();
             let names: Vec<_> = replies.map(|it| format!("{}.{}", it.sender, it.number)).collect();
             format!("replies to {}", names.join(", "))
         } else if is(Class::WakeUp) {
@@ -173,7 +173,7 @@ impl Rows<'_> {
 }
 
 /// A part of an entity: its head, a row, a stream's length, an item.
-fn part(family: &Family, key: &[u8], value: Option<&[u8]>) -> Result<String, String> {
+fn part(family: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Result<String, String> {
     let strange = || format!("{}: a part of another layout: {key:02x?}", family.name);
     let (part, rest) = key.split_first().ok_or_else(strange)?;
     if *part == Part::Head as u8 {

@@ -11,14 +11,14 @@ use entity::layout::Layout;
 use entity::service::registry;
 use serde_json::Value;
 
-use super::samples::{Form, variant};
+use super::samples::{SampleSchema, variant};
 
 /// Types of the model itself, which no service may change.
 const OF_THE_MODEL: [&str; 7] = ["()", "Never", "String", "bool", "u16", "u32", "u64"];
 
 /// What came of a comparison.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Compared {
+pub struct WireComparison {
     /// Lines for what has none yet.
     pub missing: Vec<String>,
     /// What is no longer as it was released.
@@ -30,17 +30,18 @@ pub struct Compared {
 /// # Errors
 ///
 /// A type whose schema yields no value: it needs an example.
-pub fn compare(service: &Service, golden: &str) -> Result<Compared, String> {
+pub fn compare(service: &Service, golden: &str) -> Result<WireComparison, String> {
     let registry = registry(std::slice::from_ref(service));
     let events = service.events.iter().map(|it| it.layout);
-    let layouts = registry.kinds().flat_map(entity::registry::Family::layouts).chain(events);
+    let layouts =
+        registry.kinds().flat_map(entity::registry::KindDescriptor::layouts).chain(events);
     let mut layouts: BTreeMap<_, _> = layouts.map(|it| (it.name, it)).collect();
     layouts.retain(|name, _| !OF_THE_MODEL.contains(name));
-    let mut compared = Compared::default();
+    let mut compared = WireComparison::default();
     let mut covered = Vec::new();
     for line in golden.lines() {
         match read(line, &layouts) {
-            Ok(Read { name, version, value }) if version == layouts[name].version => {
+            Ok(ReleasedLine { name, version, value }) if version == layouts[name].version => {
                 covered.push((name, value));
             }
             Ok(_) => {}
@@ -48,7 +49,7 @@ pub fn compare(service: &Service, golden: &str) -> Result<Compared, String> {
         }
     }
     for layout in layouts.values() {
-        let form = Form::of(layout);
+        let form = SampleSchema::of(layout);
         let known = |sample: &Value| {
             let mut covered = covered.iter().filter(|it| it.0 == layout.name);
             covered.any(|it| variant(&it.1, &form) == variant(sample, &form))
@@ -61,13 +62,13 @@ pub fn compare(service: &Service, golden: &str) -> Result<Compared, String> {
 }
 
 /// A line that is as it was released.
-struct Read<'a> {
+struct ReleasedLine<'a> {
     name: &'a str,
     version: u16,
     value: Value,
 }
 
-fn read<'a>(line: &'a str, layouts: &BTreeMap<&str, Layout>) -> Result<Read<'a>, String> {
+fn read<'a>(line: &'a str, layouts: &BTreeMap<&str, Layout>) -> Result<ReleasedLine<'a>, String> {
     let mut words = line.splitn(4, ' ');
     let mut word = || words.next().ok_or("the line is cut short");
     let (name, version, bytes, json) = (word()?, word()?, word()?, word()?);
@@ -83,7 +84,7 @@ fn read<'a>(line: &'a str, layouts: &BTreeMap<&str, Layout>) -> Result<Read<'a>,
         }
     }
     let value = serde_json::from_str(json).map_err(|error| error.to_string())?;
-    Ok(Read { name, version, value })
+    Ok(ReleasedLine { name, version, value })
 }
 
 fn line(layout: &Layout, json: &str) -> Result<String, String> {

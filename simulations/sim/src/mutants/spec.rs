@@ -11,7 +11,7 @@ use probe::Mutant;
 use serde::Deserialize;
 use toml::Table;
 
-use crate::case::{Case, Realm};
+use crate::case::{SeedCase, WorldKind};
 use crate::scenario::Scenario;
 
 /// The folder of the project's specs.
@@ -32,7 +32,7 @@ pub struct MutantSpec {
 #[derive(Clone, Debug)]
 pub struct Simulation {
     /// Seed 0 of the scenario, with the mutant.
-    pub case: Case,
+    pub case: SeedCase,
     /// The oracles whose findings count as a kill.
     pub oracles: BTreeSet<String>,
     /// Beside a script: the number of seeds among which one must detect the mutant. Otherwise most seeds must.
@@ -100,7 +100,7 @@ fn parse(name: &str, fields: Fields) -> Result<MutantSpec, Box<dyn Error>> {
         return Ok(MutantSpec { name: name.to_owned(), script, simulation: None });
     }
 
-    let realm = scenario.world.as_deref().and_then(Realm::of);
+    let realm = scenario.world.as_deref().and_then(WorldKind::of);
     let realm = realm.ok_or("`world` must be \"executors\" or \"nodes\"")?;
     if let Some(unknown) = realm.unknown_name(&scenario) {
         return Err(format!("`{unknown}` is no workload, fault, point or knob of its world").into());
@@ -109,7 +109,7 @@ fn parse(name: &str, fields: Fields) -> Result<MutantSpec, Box<dyn Error>> {
     } else if scenario.seed.is_some() || seeds_max.is_some() && script.is_none() {
         return Err("a kill must not depend on single seeds".into());
     }
-    let case = Case { scenario, mutant, ..Case::new(realm, 0) };
+    let case = SeedCase { scenario, mutant, ..SeedCase::new(realm, 0) };
     let simulation = Some(Simulation { case, oracles, seeds_max });
     Ok(MutantSpec { name: name.to_owned(), script, simulation })
 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::Range;
 
 use super::spec::Simulation;
-use crate::case::Case;
+use crate::case::SeedCase;
 use crate::finding::Finding;
 
 /// The fixed seeds, of which most must detect a mutant. When a change reshuffles them, a mutant with a kill rate of 90 %
@@ -16,7 +16,7 @@ const SHOWN_CHARS: usize = 100;
 
 /// The result of some seeds of a [`Simulation`].
 #[derive(Clone, Debug, Default)]
-pub struct Trial {
+pub struct MutantTrial {
     /// Seeds that have run.
     pub seeds: u64,
     /// Seeds in which an expected oracle detected the mutant.
@@ -24,12 +24,12 @@ pub struct Trial {
     kills_min: u64,
     first_kill: Option<(u64, Finding)>,
     /// A seed without a kill, and the finding of another oracle in it.
-    miss: Option<(Case, Option<Finding>)>,
+    miss: Option<(SeedCase, Option<Finding>)>,
     /// The first killing seed, if it also fails without the mutant.
-    failed_control: Option<(Case, Finding)>,
+    failed_control: Option<(SeedCase, Finding)>,
 }
 
-impl Trial {
+impl MutantTrial {
     /// Runs the fixed seeds until it is certain whether most of them detect the mutant.
     pub fn vote(simulation: &Simulation) -> Self {
         let mut trial = Self { kills_min: SEEDS / 2 + 1, ..Self::default() };
@@ -59,13 +59,13 @@ impl Trial {
     }
 
     /// The case to look at if the mutant was not killed.
-    pub fn counterexample(&self) -> Option<&Case> {
+    pub fn counterexample(&self) -> Option<&SeedCase> {
         let miss = self.miss.as_ref().filter(|_| !self.is_killed());
         self.failed_control.as_ref().map(|it| &it.0).or(miss.map(|it| &it.0))
     }
 
     fn run(&mut self, simulation: &Simulation, seed: u64) {
-        let mut case = Case { seed, ..simulation.case.clone() };
+        let mut case = SeedCase { seed, ..simulation.case.clone() };
         self.seeds += 1;
         match case.run().finding {
             Some(finding) if simulation.oracles.contains(finding.oracle.name()) => {
@@ -82,7 +82,7 @@ impl Trial {
     }
 }
 
-impl fmt::Display for Trial {
+impl fmt::Display for MutantTrial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let short = |it: &Finding| {
             it.to_string().replace('\n', " ").chars().take(SHOWN_CHARS).collect::<String>()

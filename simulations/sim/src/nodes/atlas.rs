@@ -7,11 +7,11 @@ use cluster::sharing::GroupId;
 use cluster::transport::NodeId;
 use engine::State;
 
-use super::cluster::World;
-use super::machine::Running;
+use super::cluster::NodeWorld;
+use super::machine::SimulatedNode;
 use crate::finding::{Finding, Oracle};
 
-impl World {
+impl NodeWorld {
     /// Whether a disk may be hurt, or lost: nothing has been, or every group has mended since. So a group never
     /// lacks more than one of the members that it counts on.
     pub(super) fn may_rot(&self) -> bool {
@@ -38,7 +38,11 @@ impl World {
 
     /// Checks that a starting node finds no damage on a disk without injected faults. It would repair itself
     /// from other nodes, unnoticed.
-    pub(super) fn look_for_damage(&self, node: NodeId, running: &Running) -> Result<(), Finding> {
+    pub(super) fn look_for_damage(
+        &self,
+        node: NodeId,
+        running: &SimulatedNode,
+    ) -> Result<(), Finding> {
         if self.hurt.borrow().contains(&node) {
             return Ok(());
         }

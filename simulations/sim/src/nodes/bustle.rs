@@ -9,14 +9,14 @@ use tokio::time::Instant;
 pub const BUSTLE_MAX: u64 = 200_000;
 
 /// Counts what happens within a second.
-pub struct Bustle {
+pub struct LivelockDetector {
     began: Instant,
     /// A second, and how much has happened in it.
     second: Shared<(u64, u64)>,
     overrun: Notify,
 }
 
-impl Bustle {
+impl LivelockDetector {
     /// A world that is quiet. Call it inside the runtime.
     pub fn begin() -> Self {
         Self { began: Instant::now(), second: Shared::default(), overrun: Notify::new() }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use cluster::transport::NodeId;
 use entity::Time;
 use raft::group::Group;
-use raft::machine::Step;
+use raft::machine::AppliedRaftEntry;
 use tokio::time::{Instant, sleep};
 
-use super::cluster::{Phase, World};
+use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::mishap::true_time;
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
@@ -36,7 +36,7 @@ pub(super) struct TimeBounds {
 
 impl TimeBounds {
     /// No record is from the future.
-    pub(super) fn check(self, steps: &[Step]) -> Result<(), Finding> {
+    pub(super) fn check(self, steps: &[AppliedRaftEntry]) -> Result<(), Finding> {
         let now = true_time(self.began);
         let mut times = steps.iter().filter_map(|it| Some(it.record.as_ref()?.time));
         times.try_for_each(|time| {
@@ -50,7 +50,7 @@ impl TimeBounds {
     }
 }
 
-impl World {
+impl NodeWorld {
     pub(super) fn time_bounds(&self) -> TimeBounds {
         let faults = &self.parts.plan.faults;
         let skew = Duration::from_micros(faults.skew_micros);
@@ -79,7 +79,7 @@ impl World {
         jump.store(if chance.flips() { micros } else { -micros }, Ordering::Relaxed);
 
         let end = Instant::now() + chance.duration(100_000..=6_000_000);
-        while Instant::now() < end && self.phase.get() == Phase::Faults {
+        while Instant::now() < end && self.phase.get() == NodeWorldPhase::Faults {
             if let Some((_, clock)) = serving.as_ref().filter(|it| !it.0.is_over()) {
                 let (time, now) = (clock.now(), true_time(began));
                 let error = time.since(now).max(behind(time).saturating_sub(behind_before));

@@ -11,65 +11,65 @@ use centrifugo::Centrifugo;
 use cluster::meta::api::Found;
 use cluster::meta::homes::GroupCount;
 use cluster::meta::{Member, NodeRecord};
-use cluster::placement::{Candidate, place};
+use cluster::placement::{PlacementCandidate, place};
 use cluster::sharing::GroupId;
 use cluster::slots::META;
 use cluster::transport::NodeId;
 use engine::State;
 use fdb::model::Model;
 use raft::group::Group;
-use raft::machine::Changed;
+use raft::machine::AppliedChange;
 use runtime::meta;
 use runtime::node::Node;
 use tasks::Shared;
 use tokio::time::Instant;
 
-use super::bustle::Bustle;
+use super::bustle::LivelockDetector;
 use super::database::CALM;
-use super::laws::{Applied, Laws};
-use super::load::{Counts, Crews, KeyedCall};
-use super::machine::{Machine, Parts, Running};
+use super::laws::{AppliedPosition, RaftInvariants};
+use super::load::{KeyedCall, NodeWorldCounts, WorkloadDrivers};
+use super::machine::{SharedNodeSetup, SimulatedMachine, SimulatedNode};
 use super::mishap::true_time;
-use super::moves::Moves;
-use super::net::Net;
-use super::plan::Plan;
-use super::privacy::Site;
-use super::readers::{self, Readers};
-use super::recorder::{Recorder, lane};
-use super::sockets::door::Door;
-use super::sockets::state::Sockets;
-use super::watch::Witness;
-use crate::case::Look;
+use super::moves::SimulatedOperator;
+use super::net::SimulatedNetwork;
+use super::plan::NodeSeedPlan;
+use super::privacy::PrivacySite;
+use super::readers::{self, ReaderObservations};
+use super::recorder::{TimelineRecorder, lane};
+use super::sockets::door::SimulatedGateway;
+use super::sockets::state::SocketWorkload;
+use super::watch::AppliedEntryChecker;
+use crate::case::ObservationOptions;
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
 use crate::timeline::Colour;
 use crate::workloads::catalogue;
-use crate::world::trace::Trace;
+use crate::world::trace::TraceHash;
 
 /// Machines, a network, clients.
-pub struct World {
+pub struct NodeWorld {
     /// Parts that all nodes share.
-    pub parts: Parts,
+    pub parts: SharedNodeSetup,
     /// Everything that happened.
-    pub trace: Shared<Trace>,
+    pub trace: Shared<TraceHash>,
     /// Records events for the timeline.
-    pub recorder: Recorder,
+    pub recorder: TimelineRecorder,
     /// How much of it.
-    pub counts: Counts,
+    pub counts: NodeWorldCounts,
     /// Checks the invariants.
-    pub witness: Arc<Shared<Witness>>,
+    pub witness: Arc<Shared<AppliedEntryChecker>>,
     /// What readers saw.
-    pub readers: Arc<Shared<Readers>>,
+    pub readers: Arc<Shared<ReaderObservations>>,
     /// The connected clients, if the seed has any.
-    pub sockets: Option<Rc<Sockets>>,
+    pub sockets: Option<Rc<SocketWorkload>>,
     /// The clients of the privacy workload, if the seed has it.
-    pub privacy: Option<Rc<Site>>,
-    pub(super) phase: Cell<Phase>,
-    pub(super) machines: RefCell<BTreeMap<NodeId, Machine>>,
+    pub privacy: Option<Rc<PrivacySite>>,
+    pub(super) phase: Cell<NodeWorldPhase>,
+    pub(super) machines: RefCell<BTreeMap<NodeId, SimulatedMachine>>,
     /// The nodes that run, for the network.
     pub(super) up: RefCell<BTreeMap<NodeId, Node>>,
     /// Nodes whose power was cut a moment ago.
-    killed: RefCell<BTreeMap<NodeId, Running>>,
+    killed: RefCell<BTreeMap<NodeId, SimulatedNode>>,
     /// Nodes that stay broken for ever.
     pub(super) lost: RefCell<BTreeSet<NodeId>>,
     /// How many machines are on their way: in with empty disks, or out.
@@ -80,16 +80,16 @@ pub struct World {
     pub(super) is_delicate: Cell<bool>,
     /// The highest number of a node.
     pub(super) newest: Cell<u32>,
-    pub(super) crews: Crews,
+    pub(super) crews: WorkloadDrivers,
     /// The answered calls under a key, which are repeated when the faults have ended.
     pub(super) keyed_calls: RefCell<Vec<KeyedCall>>,
-    pub(super) moves: Moves,
+    pub(super) moves: SimulatedOperator,
     /// Nodes whose disk was hurt, or lost.
     pub(super) hurt: RefCell<BTreeSet<NodeId>>,
     /// Applied entries that the nodes' watchers saw and that are not checked yet.
-    seen: Arc<Shared<Vec<Applied>>>,
+    seen: Arc<Shared<Vec<AppliedPosition>>>,
     /// The laws of Raft.
-    pub(super) laws: Arc<Shared<Laws>>,
+    pub(super) laws: Arc<Shared<RaftInvariants>>,
 }
 
 /// Most nodes that a cluster begins with; more of them join.
@@ -97,7 +97,7 @@ const FOUNDERS: u32 = 5;
 
 /// How far a world is.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Phase {
+pub enum NodeWorldPhase {
     /// Workloads lay their ground; nothing goes wrong.
     Setup,
     /// Clients do what they do, and everything goes wrong.
@@ -106,9 +106,9 @@ pub enum Phase {
     Recovery,
 }
 
-impl World {
+impl NodeWorld {
     /// A world whose machines are off. Call it inside its runtime.
-    pub fn new(plan: Plan, look: Look) -> Rc<Self> {
+    pub fn new(plan: NodeSeedPlan, look: ObservationOptions) -> Rc<Self> {
         let shape = plan.shape();
         let mut registry = catalogue::registry(&shape);
         gateway::register(&mut registry);
@@ -123,34 +123,44 @@ impl World {
         let nodes: Vec<_> = (1..=plan.nodes.min(FOUNDERS)).map(NodeId).collect();
         let zones: Vec<_> = nodes.iter().map(|it| (*it, plan.zone(*it))).collect();
         let candidates: Vec<_> =
-            zones.iter().map(|(it, zone)| Candidate::new(*it, zone, 100)).collect();
+            zones.iter().map(|(it, zone)| PlacementCandidate::new(*it, zone, 100)).collect();
         let placed = place(META, &candidates, usize::from(plan.copies));
         let founders = placed.into_iter().map(|it| Member { node: it.0, life: 1 }).collect();
         let crews = catalogue::crews(plan.seed, &plan.workloads, &shape, &plan.scenario);
-        let sockets = plan.sockets.clone().map(|it| Rc::new(Sockets::new(it)));
+        let sockets = plan.sockets.clone().map(|it| Rc::new(SocketWorkload::new(it)));
         let privacy = plan.has_privacy().then(Rc::default);
-        let (net, bustle) = (Net::new(plan.seed, plan.scenario.regions), Arc::new(Bustle::begin()));
+        let (net, bustle) = (
+            SimulatedNetwork::new(plan.seed, plan.scenario.regions),
+            Arc::new(LivelockDetector::begin()),
+        );
         let database = plan.scenario.foundationdb.then(|| Model::new(plan.seed, CALM));
-        let parts =
-            Parts { began: Instant::now(), plan, net, database, bustle, registry, founders };
-        let machines = nodes.iter().map(|it| (*it, Machine::new(&parts, *it))).collect();
+        let parts = SharedNodeSetup {
+            began: Instant::now(),
+            plan,
+            net,
+            database,
+            bustle,
+            registry,
+            founders,
+        };
+        let machines = nodes.iter().map(|it| (*it, SimulatedMachine::new(&parts, *it))).collect();
         Rc::new(Self {
             parts,
-            trace: Shared::new(Trace::new(look.is_printed)),
-            recorder: Recorder::new(look.is_drawn),
-            counts: Counts::default(),
+            trace: Shared::new(TraceHash::new(look.is_printed)),
+            recorder: TimelineRecorder::new(look.is_drawn),
+            counts: NodeWorldCounts::default(),
             witness: Arc::default(),
             readers: Arc::default(),
             sockets,
             privacy,
-            phase: Cell::new(Phase::Setup),
+            phase: Cell::new(NodeWorldPhase::Setup),
             machines: RefCell::new(machines),
             up: RefCell::default(),
             killed: RefCell::default(),
             lost: RefCell::default(),
             newest: Cell::new(nodes.len().try_into().expect("a few")),
             crews: RefCell::new(crews),
-            moves: Moves::default(),
+            moves: SimulatedOperator::default(),
             coming: Cell::new(0),
             under_way: Cell::new(0),
             is_delicate: Cell::new(false),
@@ -225,7 +235,7 @@ impl World {
         let (witness, seen) = (Arc::clone(&self.witness), Arc::clone(&self.seen));
         let (laws, time_bounds) = (Arc::clone(&self.laws), self.time_bounds());
         let committed = self.sockets.as_ref().map(|it| it.watch());
-        let watch = move |changed: &Changed<'_>| {
+        let watch = move |changed: &AppliedChange<'_>| {
             if let Some(committed) = &committed {
                 committed(changed);
             }
@@ -237,7 +247,7 @@ impl World {
             });
             let (group, index) = (changed.group, changed.applied);
             let reign = steps.last().map(|it| it.reign);
-            seen.with(|seen| seen.push(Applied { node, group, index, reign }));
+            seen.with(|seen| seen.push(AppliedPosition { node, group, index, reign }));
         };
         let witness = Arc::clone(&self.witness);
         let on_failure = move |what: &str| {
@@ -283,7 +293,7 @@ impl World {
             sockets.open(node, &running.context, &running.client, &running.clock);
         }
         if let (Some(site), Some(running)) = (&self.privacy, running) {
-            let door = Door::open(
+            let door = SimulatedGateway::open(
                 &running.context,
                 &running.client,
                 &running.clock,
@@ -306,7 +316,7 @@ impl World {
         self.draw(|it, now| it.end(&lane(node), now, Colour::Alive, ""));
         self.up.borrow_mut().remove(&node);
         self.parts.net.close_port(node);
-        let killed = self.machines.borrow_mut().get_mut(&node).and_then(Machine::kill);
+        let killed = self.machines.borrow_mut().get_mut(&node).and_then(SimulatedMachine::kill);
         self.killed.borrow_mut().extend(killed.map(|it| (node, it)));
     }
 

@@ -7,21 +7,21 @@ use std::time::Duration;
 use cluster::record::Record;
 use cluster::slots::ShardId;
 use fdb::Fdb;
-use fdb::model::Weather;
+use fdb::model::FdbFaults;
 use fdb::port::Error;
-use raft::machine::{Changed, Step};
-use raft::proposal::Verdict;
+use raft::machine::{AppliedChange, AppliedRaftEntry};
+use raft::proposal::ApplyVerdict;
 use tokio::time::sleep;
 
-use super::cluster::{Phase, World};
-use super::machine::Parts;
+use super::cluster::{NodeWorld, NodeWorldPhase};
+use super::machine::SharedNodeSetup;
 use super::moves::SPLITS_MAX;
 use crate::chance::Rng;
 
 const PREFIX: &str = "world";
 
 /// A sound database.
-pub(super) const CALM: Weather = Weather {
+pub(super) const CALM: FdbFaults = FdbFaults {
     read: Duration::from_millis(1),
     commit: Duration::from_millis(2),
     failures: 0,
@@ -29,7 +29,7 @@ pub(super) const CALM: Weather = Weather {
     outage: None,
 };
 
-impl Parts {
+impl SharedNodeSetup {
     /// The database as a node has it. Its cache is too small for most seeds.
     pub(super) fn fdb(&self) -> Option<Fdb> {
         let cache_bytes = Rng::of(self.plan.seed, "database: cache").magnitude(2_000..=2_000_000);
@@ -38,7 +38,7 @@ impl Parts {
     }
 }
 
-impl World {
+impl NodeWorld {
     /// Registers the cluster, and has the oracles of records see what lands.
     pub(super) async fn open_database(&self) {
         let (Some(model), Some(fdb)) = (&self.parts.database, self.parts.fdb()) else { return };
@@ -46,7 +46,7 @@ impl World {
         let (witness, sockets) =
             (Arc::clone(&self.witness), self.sockets.as_ref().map(|it| it.watch()));
         let landed = move |ShardId(group), index, records: Vec<Record>| {
-            let step = |verdict, record| Step {
+            let step = |verdict, record| AppliedRaftEntry {
                 index,
                 reign: (0, 0),
                 verdict,
@@ -54,11 +54,11 @@ impl World {
                 voters: Vec::new(),
             };
             let mut steps: Vec<_> =
-                records.into_iter().map(|it| step(Verdict::Accepted, Some(it))).collect();
-            steps.extend(steps.is_empty().then(|| step(Verdict::Claimed, None)));
+                records.into_iter().map(|it| step(ApplyVerdict::Accepted, Some(it))).collect();
+            steps.extend(steps.is_empty().then(|| step(ApplyVerdict::Claimed, None)));
             sockets
                 .as_ref()
-                .inspect(|it| it(&Changed { group, applied: index, steps: Some(&steps) }));
+                .inspect(|it| it(&AppliedChange { group, applied: index, steps: Some(&steps) }));
             witness.with(|witness| {
                 let judged = steps.iter().try_for_each(|it| witness.took_effect(group, it));
                 judged.unwrap_or_else(|finding| witness.blame(finding));
@@ -73,9 +73,9 @@ impl World {
         let (world, mut chance) =
             (Rc::clone(self), Rng::of(self.parts.plan.seed, "database: weather"));
         tokio::task::spawn_local(async move {
-            while world.phase.get() == Phase::Faults {
+            while world.phase.get() == NodeWorldPhase::Faults {
                 let outage = *chance.pick(&[Error::TIMED_OUT, Error::LOCKED, Error::THROTTLED[0]]);
-                model.set(Weather {
+                model.set(FdbFaults {
                     read: Duration::from_micros(chance.magnitude(200..=20_000)),
                     commit: Duration::from_micros(chance.magnitude(1_000..=50_000)),
                     failures: *chance.pick(&[0, 10, 50, 200]),

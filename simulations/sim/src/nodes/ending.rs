@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use cluster::executor::Status;
+use cluster::executor::ExecutorStatus;
 use cluster::meta::Member;
 use cluster::request::Answer;
 use cluster::sharing::GroupId;
@@ -20,7 +20,7 @@ use tokio::task::LocalSet;
 use workload::chance::Rng;
 use workload::{Asked, Call};
 
-use super::cluster::{Phase, World};
+use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::database::CALM;
 use super::load::attempt;
 use crate::finding::Oracle;
@@ -32,10 +32,10 @@ const SETTLING_MAX: Duration = Duration::from_mins(3);
 /// How wrong a clock is at least that stays wrong.
 const WRONG: Duration = Duration::from_secs(1);
 
-impl World {
+impl NodeWorld {
     /// Nothing goes wrong any more; nodes that can be missed may stay broken for ever.
     pub(super) async fn calm_down(self: &Rc<Self>) {
-        self.phase.set(Phase::Recovery);
+        self.phase.set(NodeWorldPhase::Recovery);
         probe::setting::stir(false);
         self.note("calm", &[], &[]);
         self.draw(|it, now| it.mark("world", now, Colour::Fault, "calm".to_owned()));
@@ -101,7 +101,7 @@ impl World {
 
     /// The Raft groups that there are.
     pub(super) fn group_ids(&self) -> impl Iterator<Item = GroupId> + use<> {
-        let all = |it: &mut super::watch::Witness| {
+        let all = |it: &mut super::watch::AppliedEntryChecker| {
             it.placement.roster.assignments.keys().copied().chain([META.0]).collect::<BTreeSet<_>>()
         };
         self.witness.with(all).into_iter()
@@ -201,7 +201,7 @@ impl World {
         members.iter().filter(|it| going.contains_key(&NodeId(it.node))).count()
     }
 
-    async fn executor(&self, shard: ShardId) -> Option<Status> {
+    async fn executor(&self, shard: ShardId) -> Option<ExecutorStatus> {
         let going = self.going();
         let mut hosted = going.values().filter_map(|it| it.router().hosted(shard));
         hosted.find(|it| it.inbox.is_some())?.executor().await
@@ -209,13 +209,13 @@ impl World {
 }
 
 /// Asks a settled world through one of its nodes.
-pub(super) struct Gate<'a> {
+pub(super) struct SettledClusterClient<'a> {
     pub(super) runtime: &'a Runtime,
     pub(super) tasks: &'a LocalSet,
     pub(super) client: Client,
 }
 
-impl Asked for Gate<'_> {
+impl Asked for SettledClusterClient<'_> {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         match self.tasks.block_on(self.runtime, attempt(&self.client, &call, None)) {
             Answer::Outcome(outcome) => Ok(outcome),

@@ -10,7 +10,7 @@ use crate::scenario::Scenario;
 
 /// A class of faults: it is off in half of all seeds, or more.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Class {
+pub enum FaultClass {
     /// Messages are lost.
     Loss,
     /// Messages are delayed.
@@ -71,7 +71,7 @@ pub enum Class {
     Jump,
 }
 
-impl Class {
+impl FaultClass {
     /// Every class.
     pub const ALL: [Self; 29] = [
         Self::Loss,
@@ -176,8 +176,8 @@ impl Class {
 
 /// What goes wrong, and how much of it. How strong a class is does not depend on which others are on.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Faults {
-    on: BTreeSet<Class>,
+pub struct NodeFaultRates {
+    on: BTreeSet<FaultClass>,
     /// Messages that are lost.
     pub loss: Odds,
     /// Messages that do not wait for those of their lane.
@@ -197,7 +197,7 @@ pub struct Faults {
     /// Nodes that are started again with a broken byte in their log, or broken rows.
     pub rot: Odds,
     /// Mean time between two faults of a class that comes again and again.
-    means: Vec<(Class, Duration)>,
+    means: Vec<(FaultClass, Duration)>,
 }
 
 /// Longest mean time between two splits or migrations, so that each seed has some.
@@ -211,26 +211,26 @@ fn thin_link(seed: u64) -> (NodeId, u64) {
     (NodeId(*chance.pick(&[1, 2, 3])), chance.magnitude(10_000..=1_000_000))
 }
 
-impl Faults {
+impl NodeFaultRates {
     /// The faults of a seed, narrowed to a scenario.
     pub fn new(seed: u64, scenario: &Scenario) -> Self {
         let mut strength = Rng::of(seed, "nodes: strength");
         let fixed = &scenario.fixed;
-        let mut odds = |class: Class, max: u64| {
+        let mut odds = |class: FaultClass, max: u64| {
             let drawn = u32::try_from(strength.magnitude(1_000..=max)).expect("at most a million");
             fixed.odds(class.name(), Odds(drawn))
         };
-        let (loss, rot) = (odds(Class::Loss, 200_000), odds(Class::Rot, 300_000));
-        let overtaking = odds(Class::Overtake, 200_000);
-        let announced = fixed.odds(Class::Announced.name(), Odds(300_000));
+        let (loss, rot) = (odds(FaultClass::Loss, 200_000), odds(FaultClass::Rot, 300_000));
+        let overtaking = odds(FaultClass::Overtake, 200_000);
+        let announced = fixed.odds(FaultClass::Announced.name(), Odds(300_000));
         let mut micros =
-            |class: Class, range| fixed.max_micros(class.name(), strength.magnitude(range));
-        let delay_micros = micros(Class::Delay, 500..=40_000);
-        let sync_micros = micros(Class::SlowSync, 200..=20_000);
-        let skew_micros = micros(Class::Skew, 1_000..=5_000_000);
-        let means = Class::ALL.map(|class| {
+            |class: FaultClass, range| fixed.max_micros(class.name(), strength.magnitude(range));
+        let delay_micros = micros(FaultClass::Delay, 500..=40_000);
+        let sync_micros = micros(FaultClass::SlowSync, 200..=20_000);
+        let skew_micros = micros(FaultClass::Skew, 1_000..=5_000_000);
+        let means = FaultClass::ALL.map(|class| {
             let mean = Duration::from_millis(strength.magnitude(500..=20_000));
-            let mean = if matches!(class, Class::Split | Class::Migrate) {
+            let mean = if matches!(class, FaultClass::Split | FaultClass::Migrate) {
                 mean.min(SPLIT_MEAN_MAX)
             } else {
                 mean
@@ -238,39 +238,39 @@ impl Faults {
             (class, fixed.interval(class.name(), mean))
         });
         let mut swarm = Rng::of(seed, "nodes: swarm");
-        let is_on = |class: &Class| {
+        let is_on = |class: &FaultClass| {
             let usual = swarm.hits(class.odds());
             scenario.has(class.name(), usual)
         };
-        let on: BTreeSet<_> = Class::ALL.into_iter().filter(is_on).collect();
-        let has = |class: Class| on.contains(&class);
+        let on: BTreeSet<_> = FaultClass::ALL.into_iter().filter(is_on).collect();
+        let has = |class: FaultClass| on.contains(&class);
         Self {
-            loss: if has(Class::Loss) { loss } else { Odds::NEVER },
-            overtaking: if has(Class::Overtake) { overtaking } else { Odds::NEVER },
-            thin_link: has(Class::ThinLink).then(|| thin_link(seed)),
-            delay_micros: if has(Class::Delay) { delay_micros } else { QUICK_MICROS },
-            sync_micros: if has(Class::SlowSync) { sync_micros } else { QUICK_MICROS },
-            drift: if has(Class::Drift) { 20_000 } else { 0 },
-            skew_micros: if has(Class::Skew) { skew_micros } else { 0 },
-            announced: if has(Class::Announced) { announced } else { Odds::NEVER },
-            rot: if has(Class::Rot) { rot } else { Odds::NEVER },
+            loss: if has(FaultClass::Loss) { loss } else { Odds::NEVER },
+            overtaking: if has(FaultClass::Overtake) { overtaking } else { Odds::NEVER },
+            thin_link: has(FaultClass::ThinLink).then(|| thin_link(seed)),
+            delay_micros: if has(FaultClass::Delay) { delay_micros } else { QUICK_MICROS },
+            sync_micros: if has(FaultClass::SlowSync) { sync_micros } else { QUICK_MICROS },
+            drift: if has(FaultClass::Drift) { 20_000 } else { 0 },
+            skew_micros: if has(FaultClass::Skew) { skew_micros } else { 0 },
+            announced: if has(FaultClass::Announced) { announced } else { Odds::NEVER },
+            rot: if has(FaultClass::Rot) { rot } else { Odds::NEVER },
             means: means.into_iter().filter(|(class, _)| has(*class)).collect(),
             on,
         }
     }
 
     /// Whether a class happens.
-    pub fn has(&self, class: Class) -> bool {
+    pub fn has(&self, class: FaultClass) -> bool {
         self.on.contains(&class)
     }
 
     /// The classes that happen.
-    pub fn classes(&self) -> impl Iterator<Item = Class> {
+    pub fn classes(&self) -> impl Iterator<Item = FaultClass> {
         self.on.iter().copied()
     }
 
     /// Mean time between two faults of a class, if it happens.
-    pub fn mean(&self, class: Class) -> Option<Duration> {
+    pub fn mean(&self, class: FaultClass) -> Option<Duration> {
         self.means.iter().find(|(it, _)| *it == class).map(|(_, mean)| *mean)
     }
 

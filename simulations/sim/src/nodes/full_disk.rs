@@ -6,9 +6,9 @@ use cluster::transport::NodeId;
 use probe::Knob;
 use tokio::time::{Instant, sleep};
 
-use super::cluster::World;
-use super::faults::Class;
-use super::machine::Machine;
+use super::cluster::NodeWorld;
+use super::faults::FaultClass;
+use super::machine::SimulatedMachine;
 use crate::chance::Rng;
 use crate::finding::Oracle;
 
@@ -18,7 +18,7 @@ const FREED_WITHIN: Duration = Duration::from_secs(16);
 /// Poll interval for the size of the log.
 const PERIOD: Duration = Duration::from_millis(250);
 
-impl World {
+impl NodeWorld {
     /// The disk of a node is nearly full for a while.
     pub(super) async fn fill(&self, node: NodeId, chance: &mut Rng) {
         if chance.below(3) == 0 {
@@ -36,7 +36,7 @@ impl World {
     pub(super) async fn check_disks_are_freed(&self) {
         let plan = &self.parts.plan;
         let is_timed = !plan.setting.knobs.contains_key(&Knob::CompactionPeriod);
-        if !plan.faults.has(Class::Fill) || !is_timed || !self.lost.borrow().is_empty() {
+        if !plan.faults.has(FaultClass::Fill) || !is_timed || !self.lost.borrow().is_empty() {
             return;
         }
         let nodes: Vec<_> = self.going().into_keys().collect();
@@ -51,7 +51,8 @@ impl World {
     /// Keeps a disk nearly full until its log has shrunk, or time is up. Returns whether it has.
     async fn fill_with_log(&self, node: NodeId) -> bool {
         // What was written since the last purge may have begun a second segment.
-        let is_long = |it: &Machine| it.running.as_ref().is_some_and(|it| it.log.segments() > 2);
+        let is_long =
+            |it: &SimulatedMachine| it.running.as_ref().is_some_and(|it| it.log.segments() > 2);
         let is_full = || self.machines.borrow().get(&node).is_some_and(is_long);
         // A fault ends with its phase. It would otherwise free the disk in the middle of the final check.
         let (deadline, phase) = (Instant::now() + FREED_WITHIN, self.phase.get());

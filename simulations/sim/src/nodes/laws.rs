@@ -23,15 +23,15 @@ use bytes::Bytes;
 use cluster::transport::NodeId;
 use entity::Key;
 use raft::group::{Ballot, Group, Status};
-use raft::machine::{Step, voters_in};
+use raft::machine::{AppliedRaftEntry, voters_in};
 use raft::proposal::Member;
 use tasks::Moment;
 use wal::{Appender, GroupLog};
 
 use self::lost::LostEntries;
-use super::cluster::World;
-use super::machine::Weak;
-use super::matching::Matching;
+use super::cluster::NodeWorld;
+use super::machine::CorruptionTarget;
+use super::matching::LogMatching;
 use crate::finding::{Finding, Oracle};
 
 /// Names a reign: its term and its leader. One term may have several, one after the other.
@@ -45,7 +45,7 @@ const PERIOD: Duration = Duration::from_millis(50);
 
 /// What was seen so far.
 #[derive(Default)]
-pub struct Laws {
+pub struct RaftInvariants {
     looked: Duration,
     /// Number of checks of the members so far.
     looks: u64,
@@ -56,19 +56,19 @@ pub struct Laws {
     /// How far each group was applied anywhere.
     fronts: BTreeMap<u32, u64>,
     /// The last entry of each group that was applied anywhere.
-    committed: BTreeMap<u32, Entry>,
+    committed: BTreeMap<u32, AppliedEntry>,
     /// Entries that were applied, as bytes.
     entries: BTreeMap<(u32, u64), Bytes>,
     /// Up to where each member has said that it has everything that was committed.
     said: BTreeMap<(u32, Member), u64>,
     /// The last vote that each member has stored.
     votes: BTreeMap<(u32, Member), Ballot>,
-    matching: Matching,
+    matching: LogMatching,
     /// Nodes whose log was broken where it ends.
     forgetful: BTreeSet<NodeId>,
     lost: LostEntries,
     /// How far each member was, in this life of its node.
-    members: BTreeMap<(NodeId, u32), Progress>,
+    members: BTreeMap<(NodeId, u32), ObservedProgress>,
     /// The voters of each group, as applied, by the entry from which on they are: two sets in the middle of
     /// a change.
     voters: BTreeMap<u32, BTreeMap<u64, Vec<BTreeSet<Member>>>>,
@@ -79,7 +79,7 @@ pub struct Laws {
 
 /// An applied entry: its index, its proposer, and a checksum of its bytes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-struct Entry {
+struct AppliedEntry {
     index: u64,
     reign: Reign,
     sum: u32,
@@ -87,7 +87,7 @@ struct Entry {
 
 /// A node has applied a group up to an entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Applied {
+pub struct AppliedPosition {
     /// The node.
     pub node: NodeId,
     /// The group.
@@ -99,7 +99,7 @@ pub struct Applied {
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-struct Progress {
+struct ObservedProgress {
     member: Member,
     life: u64,
     began: Moment,
@@ -108,7 +108,7 @@ struct Progress {
     applied: u64,
 }
 
-impl Laws {
+impl RaftInvariants {
     /// A node has begun with a log, and rows up to an entry of each group.
     ///
     /// # Errors
@@ -127,7 +127,7 @@ impl Laws {
     }
 
     /// Where a machine that is off can be hurt without others having to do without it already.
-    pub fn weak(&self, node: NodeId) -> Weak {
+    pub fn weak(&self, node: NodeId) -> CorruptionTarget {
         let is_spare = self.committed.iter().all(|(group, entry)| {
             let voters = self.voters_at(*group, u64::MAX).unwrap_or_default();
             let mut others = voters.iter().flatten().filter(|it| it.node != node.0);
@@ -135,7 +135,7 @@ impl Laws {
         });
         let log = self.logs.get(&node).map(|(log, _)| log);
         let is_purged = |group: &&u32| log.is_some_and(|it| it.group(**group).purged().is_some());
-        Weak { is_spare, purged: self.committed.keys().find(is_purged).copied() }
+        CorruptionTarget { is_spare, purged: self.committed.keys().find(is_purged).copied() }
     }
 
     /// The log of a node was broken where it ends: the last write cannot be distinguished from one that the
@@ -205,7 +205,12 @@ impl Laws {
     /// # Errors
     ///
     /// What follows nothing that was there.
-    pub fn changed(&mut self, group: u32, applied: u64, steps: &[Step]) -> Result<(), Finding> {
+    pub fn changed(
+        &mut self,
+        group: u32,
+        applied: u64,
+        steps: &[AppliedRaftEntry],
+    ) -> Result<(), Finding> {
         let front = self.fronts.entry(group).or_default();
         *front = applied.max(*front);
         let changes = steps.iter().filter(|it| !it.voters.is_empty());
@@ -304,7 +309,7 @@ impl Laws {
         }
         let life = self.logs.get(&node).map_or(0, |(_, life)| *life);
         let (committed, applied) = (status.committed, status.applied);
-        let now = Progress { member, life, began, term, committed, applied };
+        let now = ObservedProgress { member, life, began, term, committed, applied };
         let before = self.members.insert((node, group), now);
         let Some(before) = before.filter(|it| it.member == member && it.life == life) else {
             return Ok(());
@@ -328,15 +333,15 @@ impl Laws {
     /// The leader counts the voters as of this entry, or as of the next change, which it may have begun: with
     /// two sets that is one of both, and with one set that one and another. A change without a joint entry counts the
     /// new voters alone, from the moment at which it is in the leader's log.
-    fn applied(&mut self, applied: Applied) -> Result<(), Finding> {
-        let Applied { node, group, index, reign } = applied;
+    fn applied(&mut self, applied: AppliedPosition) -> Result<(), Finding> {
+        let AppliedPosition { node, group, index, reign } = applied;
         let Some(reign) = reign else { return Ok(()) };
         if self.committed.get(&group).is_some_and(|last| last.index >= index) {
             return Ok(());
         }
         let log = self.logs.get(&node).map(|(log, _)| log.group(group));
         let Some(bytes) = log.and_then(|log| bytes_of(&log, index)) else { return Ok(()) };
-        let entry = Entry { index, reign, sum: crc32c::crc32c(&bytes) };
+        let entry = AppliedEntry { index, reign, sum: crc32c::crc32c(&bytes) };
         self.entries.insert((group, index), bytes);
         self.committed.insert(group, entry);
         let Some(voters) = self.voters_at(group, index) else { return Ok(()) };
@@ -355,7 +360,12 @@ impl Laws {
     }
 
     /// The voters of the first change behind an entry in the log of a member that has this entry.
-    fn next_voters(&self, member: Member, group: u32, entry: Entry) -> Vec<BTreeSet<Member>> {
+    fn next_voters(
+        &self,
+        member: Member,
+        group: u32,
+        entry: AppliedEntry,
+    ) -> Vec<BTreeSet<Member>> {
         let log = self.logs.get(&NodeId(member.node)).map(|(log, _)| log.group(group));
         let Some(log) = log.filter(|_| self.may_have(member, group, entry)) else {
             return Vec::new();
@@ -367,14 +377,14 @@ impl Laws {
 
     /// Whether a member has lost an entry whose acknowledgement still counts. It does not once a later leader has filled
     /// the place: that one was elected without the entry.
-    fn has_lost(&self, member: Member, group: u32, entry: Entry) -> bool {
+    fn has_lost(&self, member: Member, group: u32, entry: AppliedEntry) -> bool {
         let log = self.logs.get(&NodeId(member.node));
         let present = log.and_then(|(log, _)| reign_of(&bytes_of(&log.group(group), entry.index)?));
         self.lost.contains(group, member, entry) && present < Some(entry.reign)
     }
 
     /// Whether a member has an entry, as far as can be seen.
-    fn may_have(&self, member: Member, group: u32, entry: Entry) -> bool {
+    fn may_have(&self, member: Member, group: u32, entry: AppliedEntry) -> bool {
         let Some((log, _)) = self.logs.get(&NodeId(member.node)) else { return true };
         let log = log.group(group);
         // A member that has lost its log has restarted under another id.
@@ -418,9 +428,9 @@ fn bytes_of(log: &GroupLog, index: u64) -> Option<Bytes> {
     read.into_iter().next().map(|(_, bytes)| bytes)
 }
 
-impl World {
+impl NodeWorld {
     /// Looks at all members, now and then, and at each entry that was applied since.
-    pub(super) fn look_at_laws(&self, applied: &[Applied]) {
+    pub(super) fn look_at_laws(&self, applied: &[AppliedPosition]) {
         let now = self.parts.began.elapsed();
         let judged = self.laws.with(|laws| -> Result<Option<u64>, Finding> {
             // The replicas of a dissolved group remove their logs one by one.

@@ -16,7 +16,7 @@ use entity::{Id, Kind};
 use runtime::client::Client;
 use workload::{Call, Done};
 
-use super::cluster::{Phase, World};
+use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::mishap::true_time;
 use crate::chance::{Odds, Rng};
 use crate::finding::{Oracle, Wrong};
@@ -35,7 +35,7 @@ pub(super) struct KeyedCall {
     done: Done,
 }
 
-impl World {
+impl NodeWorld {
     /// Makes the calls that must succeed before anything goes wrong.
     pub(super) async fn lay_ground(self: &Rc<Self>) {
         let crews = self.crews.borrow().len();
@@ -64,7 +64,7 @@ impl World {
         for _ in 0..calls {
             let mean = if chance.hits(Odds(400_000)) { 500 } else { duration / calls };
             tokio::time::sleep(chance.duration(10..=10 + 2 * mean)).await;
-            if self.phase.get() != Phase::Faults {
+            if self.phase.get() != NodeWorldPhase::Faults {
                 return;
             }
             let Some(call) = self.crews.borrow_mut()[crew].next(client) else { return };
@@ -211,7 +211,7 @@ pub(super) async fn attempt(client: &Client, call: &Call, key: Option<RequestId>
 
 /// Counters of a world.
 #[derive(Debug, Default)]
-pub struct Counts {
+pub struct NodeWorldCounts {
     /// Messages that arrived.
     pub messages: Cell<u64>,
     /// Commands and queries of clients.
@@ -229,4 +229,4 @@ pub struct Counts {
 }
 
 /// Crews that clients take turns with.
-pub type Crews = RefCell<Vec<crate::workloads::Crew>>;
+pub type WorkloadDrivers = RefCell<Vec<crate::workloads::WorkloadDriver>>;

@@ -6,14 +6,14 @@ use std::time::Duration;
 use cluster::transport::NodeId;
 use raft::group::Group;
 
-use super::cluster::{Phase, World};
+use super::cluster::{NodeWorld, NodeWorldPhase};
 use crate::chance::Rng;
 
 /// Poll interval for the recovery of a cluster, and the number of polls.
 const MENDING_PERIOD: Duration = Duration::from_millis(100);
 const MENDING_POLLS: u32 = 100;
 
-impl World {
+impl NodeWorld {
     /// A follower loses the end of its log, which it had acknowledged. Others were cut off from the leader while
     /// that was written, so only the leader may have it then. Two times of three the power of the leader fails as well:
     /// it is back before long, with all that it had.
@@ -22,11 +22,11 @@ impl World {
         while self.under_way.get() > 1 {
             tokio::time::sleep(MENDING_PERIOD).await;
         }
-        if self.phase.get() == Phase::Faults {
+        if self.phase.get() == NodeWorldPhase::Faults {
             self.lose_tail_alone(chance).await;
         }
         for _ in 0..MENDING_POLLS {
-            if self.phase.get() != Phase::Faults || self.is_mended() {
+            if self.phase.get() != NodeWorldPhase::Faults || self.is_mended() {
                 break;
             }
             tokio::time::sleep(MENDING_PERIOD).await;

@@ -10,21 +10,21 @@ use engine::{Engine, MemoryDisk};
 use entity::Time;
 use entity::registry::Registry;
 use fdb::model::Model;
-use raft::machine::Watch;
+use raft::machine::ApplyCallback;
 use runtime::client::Client;
 use runtime::clock::Clock;
 use runtime::disk::Disk;
 use runtime::node::{Node, Setup};
-use tasks::{Drift, Moment, NodeContext, Offload, Shared};
+use tasks::{ClockDrift, Moment, NodeContext, Offload, Shared};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use wal::folder::Folder;
 use wal::memory::MemoryFolder;
 use wal::{Appender, Options, Writer};
 
-use super::bustle::Bustle;
-use super::net::{Net, Socket};
-use super::plan::Plan;
+use super::bustle::LivelockDetector;
+use super::net::{SimulatedNetwork, SimulatedSocket};
+use super::plan::NodeSeedPlan;
 use crate::chance::Rng;
 use crate::world::cluster::BEGINNING;
 
@@ -33,7 +33,7 @@ const SPACE_BYTES: u64 = 100;
 
 /// Where a machine that is off can be hurt.
 #[derive(Clone, Copy, Debug)]
-pub struct Weak {
+pub struct CorruptionTarget {
     /// All others have what stands at the end of its log.
     pub is_spare: bool,
     /// A group whose log begins somewhere in the middle: nothing brings its rows back.
@@ -41,7 +41,7 @@ pub struct Weak {
 }
 
 /// A machine, on or off.
-pub struct Machine {
+pub struct SimulatedMachine {
     /// The node that runs on it.
     pub node: NodeId,
     folder: MemoryFolder,
@@ -68,12 +68,12 @@ pub struct Machine {
     /// Whether its disk is nearly full.
     room: Arc<Disk>,
     /// What runs, while the machine is on.
-    pub running: Option<Running>,
+    pub running: Option<SimulatedNode>,
 }
 
 /// How a disk fails.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Failure {
+pub enum DiskFailure {
     /// The next fsync of the log does.
     Sync,
     /// The log does not fit any more, and nothing was set aside.
@@ -82,13 +82,13 @@ pub enum Failure {
     Rows,
 }
 
-impl Failure {
+impl DiskFailure {
     /// Every way.
     pub const ALL: [Self; 3] = [Self::Sync, Self::Space, Self::Rows];
 }
 
 /// A node that runs.
-pub struct Running {
+pub struct SimulatedNode {
     /// The node.
     pub node: Node,
     /// What its tasks have in common.
@@ -106,17 +106,17 @@ pub struct Running {
 }
 
 /// Parts that all nodes of a world share.
-pub struct Parts {
+pub struct SharedNodeSetup {
     /// When the world began.
     pub began: Instant,
     /// What the seed means.
-    pub plan: Plan,
+    pub plan: NodeSeedPlan,
     /// The network.
-    pub net: Net,
+    pub net: SimulatedNetwork,
     /// `FoundationDB`, if it is the ledger.
     pub database: Option<Model>,
     /// How busy the world is.
-    pub bustle: Arc<Bustle>,
+    pub bustle: Arc<LivelockDetector>,
     /// What can be run.
     pub registry: Arc<Registry>,
     /// The members that found the meta group.
@@ -130,7 +130,7 @@ struct NodeClock {
     before: Shared<Duration>,
     skew_micros: AtomicI64,
     jump_micros: Arc<AtomicI64>,
-    bustle: Arc<Bustle>,
+    bustle: Arc<LivelockDetector>,
 }
 
 impl Clock for NodeClock {
@@ -145,9 +145,9 @@ impl Clock for NodeClock {
     }
 }
 
-impl Machine {
+impl SimulatedMachine {
     /// A machine with an empty disk, switched off.
-    pub fn new(parts: &Parts, node: NodeId) -> Self {
+    pub fn new(parts: &SharedNodeSetup, node: NodeId) -> Self {
         let clock = NodeClock {
             context: Shared::default(),
             before: Shared::new(parts.began.elapsed()),
@@ -178,14 +178,14 @@ impl Machine {
     /// Switches it on. `on_failure` is called when the node gives up.
     pub async fn start(
         &mut self,
-        parts: &Parts,
-        watch: Watch,
+        parts: &SharedNodeSetup,
+        watch: ApplyCallback,
         on_failure: impl Fn(&str) + Send + Sync + Clone + 'static,
     ) {
         self.lives += 1;
         let limit = parts.plan.faults.drift.unsigned_abs();
         let drift = i32::try_from(self.chance.below(2 * u64::from(limit) + 1)).expect("small");
-        let drift = Drift(drift - parts.plan.faults.drift.abs());
+        let drift = ClockDrift(drift - parts.plan.faults.drift.abs());
         let context = NodeContext::new(self.chance.draw(), drift);
         self.is_on = Arc::new(AtomicBool::new(true));
         self.clock.before.with(|before| *before += self.off_since.elapsed());
@@ -199,7 +199,7 @@ impl Machine {
             meta: member,
             founders: parts.founders.clone(),
             context: context.clone(),
-            transport: Arc::new(Socket {
+            transport: Arc::new(SimulatedSocket {
                 me: self.node,
                 net: parts.net.clone(),
                 is_on: Arc::clone(&self.is_on),
@@ -226,13 +226,13 @@ impl Machine {
         let clock = node.clock();
         let client = Client::new(&node, Arc::clone(&clock));
         let (log, is_closed) = (appender, false);
-        self.running = Some(Running { node, context, client, rows, is_closed, clock, log });
+        self.running = Some(SimulatedNode { node, context, client, rows, is_closed, clock, log });
     }
 
     fn open_log(
         &self,
         context: &NodeContext,
-        parts: &Parts,
+        parts: &SharedNodeSetup,
         on_failure: impl Fn(&str) + Send + Sync + 'static,
     ) -> (Appender, bool) {
         let folder: Arc<dyn Folder> = Arc::new(self.folder.clone());
@@ -270,7 +270,7 @@ impl Machine {
     }
 
     /// Cuts the power: what no fsync has covered may be gone.
-    pub fn kill(&mut self) -> Option<Running> {
+    pub fn kill(&mut self) -> Option<SimulatedNode> {
         let running = self.running.take()?;
         // First the disk, then the tasks: nothing said from now on counts as durable.
         let mut choose = |max| self.chance.below(max);
@@ -297,7 +297,7 @@ impl Machine {
     }
 
     /// The power of its disk fails after `after` more operations, if the machine runs: it is to be
-    /// cut then, see [`Machine::is_dark`].
+    /// cut then, see [`SimulatedMachine::is_dark`].
     pub fn darken(&self, after: u64) -> bool {
         if self.running.is_some() {
             self.folder.halt_after(after);
@@ -306,15 +306,15 @@ impl Machine {
     }
 
     /// The disk fails, if the machine runs: the process has to end, and is dark then.
-    pub fn fail(&self, failure: Failure) -> bool {
+    pub fn fail(&self, failure: DiskFailure) -> bool {
         if self.running.is_none() {
             return false;
         }
         self.is_doomed.store(true, Ordering::Relaxed);
         match failure {
-            Failure::Sync => self.folder.fail_syncs(1),
-            Failure::Space => self.folder.limit(Some(self.folder.bytes() + SPACE_BYTES), false),
-            Failure::Rows => self.disk.set_flush_failing(true),
+            DiskFailure::Sync => self.folder.fail_syncs(1),
+            DiskFailure::Space => self.folder.limit(Some(self.folder.bytes() + SPACE_BYTES), false),
+            DiskFailure::Rows => self.disk.set_flush_failing(true),
         }
         true
     }
@@ -336,7 +336,7 @@ impl Machine {
 
     /// Breaks a byte of the log, or the rows of a group, while the machine is off; or they are gone. The log is
     /// broken where it ends only if all others have what is there.
-    pub fn rot(&mut self, weak: Weak) -> String {
+    pub fn rot(&mut self, weak: CorruptionTarget) -> String {
         let purged = weak.purged.filter(|_| self.chance.flips());
         if purged.is_some() || self.chance.flips() {
             self.rot_rows(purged)
@@ -362,7 +362,7 @@ impl Machine {
         format!("the rows of group {group}")
     }
 
-    fn rot_log(&mut self, weak: Weak) -> String {
+    fn rot_log(&mut self, weak: CorruptionTarget) -> String {
         let names = self.folder.names().expect("files in memory");
         if names.is_empty() {
             return "nothing".to_owned();

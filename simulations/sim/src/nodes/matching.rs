@@ -21,20 +21,20 @@ const READ_BYTES_MAX: usize = 256 << 10;
 
 /// What logs had so far.
 #[derive(Default)]
-pub(super) struct Matching {
-    links: BTreeMap<(u32, u64, Reign), Link>,
+pub(super) struct LogMatching {
+    links: BTreeMap<(u32, u64, Reign), LogLink>,
     /// Up to where the log of each node was compared.
     read: BTreeMap<(NodeId, u32), u64>,
 }
 
 /// An entry: a checksum of it, and in which reign the one before it was proposed, if that was seen.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-struct Link {
+struct LogLink {
     sum: u32,
     before: Option<Reign>,
 }
 
-impl Matching {
+impl LogMatching {
     /// Compares what is new in the log of a node.
     ///
     /// # Errors
@@ -63,7 +63,7 @@ impl Matching {
         before: Option<Reign>,
         node: NodeId,
     ) -> Result<(), Finding> {
-        let link = Link { sum: crc32c::crc32c(bytes), before };
+        let link = LogLink { sum: crc32c::crc32c(bytes), before };
         let known = self.links.entry(place).or_insert(link);
         let is_same = known.sum == link.sum
             && known.before.zip(before).is_none_or(|(known, before)| known == before);

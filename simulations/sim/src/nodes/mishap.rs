@@ -12,11 +12,11 @@ use raft::group::Group;
 use runtime::leave::LEAVE_MAX;
 use workload::Call;
 
-use super::cluster::{Phase, World};
-use super::faults::Class;
+use super::cluster::{NodeWorld, NodeWorldPhase};
+use super::faults::FaultClass;
 use super::load::attempt;
-use super::machine::Machine;
-use super::moves::Subject;
+use super::machine::SimulatedMachine;
+use super::moves::MoveSubject;
 use crate::chance::Rng;
 
 /// How long clients of a node that is to end have for what they have asked.
@@ -27,7 +27,7 @@ const STALL_MICROS: u64 = 300_000;
 
 /// Something that goes wrong.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Mishap {
+pub enum NodeFault {
     /// The power of a machine fails.
     Kill,
     /// A node stands still for a while.
@@ -70,7 +70,7 @@ pub enum Mishap {
     Migrate,
 }
 
-impl Mishap {
+impl NodeFault {
     const ALL: [Self; 20] = [
         Self::Kill,
         Self::Pause,
@@ -94,33 +94,33 @@ impl Mishap {
         Self::Migrate,
     ];
 
-    fn class(self) -> Class {
+    fn class(self) -> FaultClass {
         match self {
-            Self::Kill => Class::Kill,
-            Self::Pause => Class::Pause,
-            Self::Cut => Class::Cut,
-            Self::HandOver => Class::HandOver,
-            Self::Skew => Class::Skew,
-            Self::Jump => Class::Jump,
-            Self::Echo => Class::Echo,
-            Self::Weigh => Class::Weigh,
-            Self::Fill => Class::Fill,
-            Self::Decay => Class::Decay,
-            Self::Stumble => Class::Stumble,
-            Self::BlackOut => Class::BlackOut,
-            Self::Wipe => Class::Wipe,
-            Self::Swizzle => Class::Swizzle,
-            Self::DiskError => Class::DiskError,
-            Self::Stall => Class::Stall,
-            Self::LostTail => Class::LostTail,
-            Self::Drain => Class::Drain,
-            Self::Split => Class::Split,
-            Self::Migrate => Class::Migrate,
+            Self::Kill => FaultClass::Kill,
+            Self::Pause => FaultClass::Pause,
+            Self::Cut => FaultClass::Cut,
+            Self::HandOver => FaultClass::HandOver,
+            Self::Skew => FaultClass::Skew,
+            Self::Jump => FaultClass::Jump,
+            Self::Echo => FaultClass::Echo,
+            Self::Weigh => FaultClass::Weigh,
+            Self::Fill => FaultClass::Fill,
+            Self::Decay => FaultClass::Decay,
+            Self::Stumble => FaultClass::Stumble,
+            Self::BlackOut => FaultClass::BlackOut,
+            Self::Wipe => FaultClass::Wipe,
+            Self::Swizzle => FaultClass::Swizzle,
+            Self::DiskError => FaultClass::DiskError,
+            Self::Stall => FaultClass::Stall,
+            Self::LostTail => FaultClass::LostTail,
+            Self::Drain => FaultClass::Drain,
+            Self::Split => FaultClass::Split,
+            Self::Migrate => FaultClass::Migrate,
         }
     }
 }
 
-impl World {
+impl NodeWorld {
     /// Lets everything go wrong that the seed says, each kind by its own clock.
     pub(super) fn begin_mishaps(self: &Rc<Self>) {
         probe::setting::stir(true);
@@ -128,20 +128,20 @@ impl World {
         for machine in self.machines.borrow().values() {
             machine.suffer(self.parts.plan.faults.sync_micros);
         }
-        for mishap in Mishap::ALL {
+        for mishap in NodeFault::ALL {
             let Some(mean) = self.parts.plan.faults.mean(mishap.class()) else { continue };
             tokio::task::spawn_local(Rc::clone(self).repeat(mishap, mean));
         }
     }
 
     /// One kind of mishap, again and again. Each has chance of its own: one that is left out shifts no other.
-    async fn repeat(self: Rc<Self>, mishap: Mishap, mean: Duration) {
+    async fn repeat(self: Rc<Self>, mishap: NodeFault, mean: Duration) {
         let (seed, name) = (self.parts.plan.seed, mishap.class().name());
         let mut chance = Rng::of(seed, &format!("when: {name}"));
         let mean = u64::try_from(mean.as_micros()).expect("seconds");
         for number in 1.. {
             tokio::time::sleep(chance.duration(mean / 4..=mean * 7 / 4)).await;
-            if self.phase.get() != Phase::Faults {
+            if self.phase.get() != NodeWorldPhase::Faults {
                 return;
             }
             self.counts.events.borrow_mut().insert(name, number);
@@ -155,7 +155,7 @@ impl World {
         }
     }
 
-    async fn go_wrong(self: &Rc<Self>, mishap: Mishap, number: u64, chance: &mut Rng) {
+    async fn go_wrong(self: &Rc<Self>, mishap: NodeFault, number: u64, chance: &mut Rng) {
         let running = self.running();
         if running.is_empty() {
             return;
@@ -165,24 +165,24 @@ impl World {
         self.note("mishap", &[number, u64::from(node.0)], name.as_bytes());
         self.draw_fault(node, format!("{name} {number}"));
         match mishap {
-            Mishap::Kill => self.kill(node, chance).await,
-            Mishap::Pause => self.stand_still(node, chance).await,
-            Mishap::Cut => self.cut(node, chance).await,
-            Mishap::HandOver => self.hand_over(chance).await,
-            Mishap::Echo => self.echo(chance).await,
-            Mishap::Decay => self.decay(node, chance),
-            Mishap::Stumble => self.stumble(chance).await,
-            Mishap::BlackOut => self.black_out(chance).await,
-            Mishap::Wipe => self.wipe(node, chance).await,
-            Mishap::LostTail => self.lose_tail(chance).await,
-            Mishap::Swizzle => self.swizzle(chance).await,
-            Mishap::DiskError => self.fail_disk(node, chance).await,
-            Mishap::Stall => {
+            NodeFault::Kill => self.kill(node, chance).await,
+            NodeFault::Pause => self.stand_still(node, chance).await,
+            NodeFault::Cut => self.cut(node, chance).await,
+            NodeFault::HandOver => self.hand_over(chance).await,
+            NodeFault::Echo => self.echo(chance).await,
+            NodeFault::Decay => self.decay(node, chance),
+            NodeFault::Stumble => self.stumble(chance).await,
+            NodeFault::BlackOut => self.black_out(chance).await,
+            NodeFault::Wipe => self.wipe(node, chance).await,
+            NodeFault::LostTail => self.lose_tail(chance).await,
+            NodeFault::Swizzle => self.swizzle(chance).await,
+            NodeFault::DiskError => self.fail_disk(node, chance).await,
+            NodeFault::Stall => {
                 let suffer = |micros| {
                     let machines = self.machines.borrow();
                     // It may be gone, and calm disks stay so.
                     if let Some(machine) = machines.get(&node)
-                        && self.phase.get() == Phase::Faults
+                        && self.phase.get() == NodeWorldPhase::Faults
                     {
                         machine.suffer(micros);
                     }
@@ -191,13 +191,13 @@ impl World {
                 tokio::time::sleep(chance.duration(1_000..=STALL_MICROS)).await;
                 suffer(self.parts.plan.faults.sync_micros);
             }
-            Mishap::Weigh => self.weigh(node, chance).await,
-            Mishap::Drain => self.operate(node, chance).await,
-            Mishap::Split => self.split(chance).await,
-            Mishap::Migrate => self.migrate(chance).await,
-            Mishap::Fill => self.fill(node, chance).await,
-            Mishap::Jump => self.jump_clock(node, chance).await,
-            Mishap::Skew => {
+            NodeFault::Weigh => self.weigh(node, chance).await,
+            NodeFault::Drain => self.operate(node, chance).await,
+            NodeFault::Split => self.split(chance).await,
+            NodeFault::Migrate => self.migrate(chance).await,
+            NodeFault::Fill => self.fill(node, chance).await,
+            NodeFault::Jump => self.jump_clock(node, chance).await,
+            NodeFault::Skew => {
                 let limit = self.parts.plan.faults.skew_micros;
                 let skew = chance.below(2 * limit + 1).cast_signed() - limit.cast_signed();
                 self.machines.borrow()[&node].skew(skew);
@@ -208,7 +208,7 @@ impl World {
     /// Shuts a node down gracefully: clients leave, and then it hands over leadership. Returns whether it
     /// lived to do so.
     pub(super) async fn announce(&self, node: NodeId) -> bool {
-        let close = |machine: &mut Machine| {
+        let close = |machine: &mut SimulatedMachine| {
             let running = machine.running.as_mut()?;
             running.is_closed = true;
             Some((running.node.clone(), running.context.clone()))
@@ -274,7 +274,7 @@ impl World {
         }
         tokio::time::sleep(chance.duration(10_000..=6_000_000)).await;
         // Some of them for good, by now.
-        if self.phase.get() == Phase::Faults {
+        if self.phase.get() == NodeWorldPhase::Faults {
             self.parts.net.heal();
         }
     }
@@ -290,7 +290,7 @@ impl World {
             self.parts.net.cut(other, one);
         }
         tokio::time::sleep(chance.duration(1_000_000..=8_000_000)).await;
-        if self.phase.get() == Phase::Faults {
+        if self.phase.get() == NodeWorldPhase::Faults {
             self.parts.net.heal();
         }
     }
@@ -302,7 +302,7 @@ impl World {
         for is_cut in [true, false] {
             chance.shuffle(&mut nodes);
             for node in &nodes {
-                if self.phase.get() != Phase::Faults {
+                if self.phase.get() != NodeWorldPhase::Faults {
                     return;
                 }
                 for other in self.nodes().filter(|it| it != node) {
@@ -336,7 +336,7 @@ impl World {
         if self.moves.removed.borrow().contains(&node) || !self.may_empty(node) {
             return;
         }
-        self.moves.in_doubt.borrow_mut().insert(Subject::Node(node));
+        self.moves.in_doubt.borrow_mut().insert(MoveSubject::Node(node));
         let join = Join { node: NodeRecord { weight: 100 - record.weight, ..record } };
         attempt(&client, &Call::command(&MetaKey, &join), None).await;
     }

@@ -10,16 +10,16 @@ use cluster::meta::api::{
 };
 use cluster::meta::homes::{Migrate, MigrationStep};
 use cluster::meta::splits::BeginSplit;
-use cluster::meta::{MetaKey, Roster, Starts};
+use cluster::meta::{ClusterMetadata, MetaKey, Starts};
 use cluster::sharing::is_shared;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::Data;
 use workload::{Call, Done};
 
-use super::cluster::{Phase, World};
-use super::faults::Class;
-use super::machine::Machine;
+use super::cluster::{NodeWorld, NodeWorldPhase};
+use super::faults::FaultClass;
+use super::machine::SimulatedMachine;
 use crate::chance::Rng;
 use crate::finding::Oracle;
 
@@ -35,32 +35,32 @@ const CORE: [&str; 3] = ["n1", "n2", "n3"];
 
 /// What the operator remembers.
 #[derive(Default)]
-pub(super) struct Moves {
+pub(super) struct SimulatedOperator {
     /// Whether a group may have fewer than three members from now on, so that no disk may be hurt.
     pub(super) is_thin: Cell<bool>,
     /// The nodes that were stopped to be removed.
     pub(super) removed: RefCell<BTreeSet<NodeId>>,
     /// What may change without a command, or by one whose outcome is unknown.
-    pub(super) in_doubt: RefCell<BTreeSet<Subject>>,
+    pub(super) in_doubt: RefCell<BTreeSet<MoveSubject>>,
 }
 
 /// What a command is about.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) enum Subject {
+pub(super) enum MoveSubject {
     Node(NodeId),
     Shard(ShardId),
 }
 
 /// A command of the operator.
 #[derive(Clone, Copy, Debug)]
-enum Move {
+enum OperatorMove {
     Drain(NodeId, Option<Drain>),
     Weigh(NodeId, u32),
     Pin(ShardId, Option<NodeId>),
     Remove(NodeId),
 }
 
-impl Move {
+impl OperatorMove {
     fn call(self) -> Call {
         match self {
             Self::Drain(node, drain) => Call::command(&MetaKey, &SetDrain { node, drain }),
@@ -70,14 +70,16 @@ impl Move {
         }
     }
 
-    fn subject(self) -> Subject {
+    fn subject(self) -> MoveSubject {
         match self {
-            Self::Drain(node, _) | Self::Weigh(node, _) | Self::Remove(node) => Subject::Node(node),
-            Self::Pin(shard, _) => Subject::Shard(shard),
+            Self::Drain(node, _) | Self::Weigh(node, _) | Self::Remove(node) => {
+                MoveSubject::Node(node)
+            }
+            Self::Pin(shard, _) => MoveSubject::Shard(shard),
         }
     }
 
-    fn is_done(self, roster: &Roster) -> bool {
+    fn is_done(self, roster: &ClusterMetadata) -> bool {
         match self {
             Self::Drain(node, drain) => roster.drains.get(&node) == drain.as_ref(),
             Self::Weigh(node, to) => roster.nodes.get(&node).is_some_and(|it| it.weight == to),
@@ -87,7 +89,7 @@ impl Move {
     }
 }
 
-impl World {
+impl NodeWorld {
     /// One thing that an operator does, mostly to this node.
     pub(super) async fn operate(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let roster = self.roster();
@@ -96,10 +98,10 @@ impl World {
         let order = match chance.below(8) {
             0 if self.may_empty(node) => return self.retire(node, chance).await,
             1 | 2 if self.may_empty(node) => return self.drain(node, other, chance).await,
-            3 if self.may_empty(node) => Move::Weigh(node, 0),
-            4 => Move::Weigh(node, *chance.pick(&[30, 70, WEIGHT_MAX + 1])),
-            5 => Move::Drain(roster.drains.keys().next().copied().unwrap_or(node), None),
-            _ => Move::Pin(self.any_shard(chance), (chance.below(4) > 0).then_some(node)),
+            3 if self.may_empty(node) => OperatorMove::Weigh(node, 0),
+            4 => OperatorMove::Weigh(node, *chance.pick(&[30, 70, WEIGHT_MAX + 1])),
+            5 => OperatorMove::Drain(roster.drains.keys().next().copied().unwrap_or(node), None),
+            _ => OperatorMove::Pin(self.any_shard(chance), (chance.below(4) > 0).then_some(node)),
         };
         self.order(order, chance).await;
     }
@@ -145,7 +147,7 @@ impl World {
     /// Whether a node may be left without a share. With a drain that can leave fewer than three copies.
     pub(super) fn may_empty(&self, node: NodeId) -> bool {
         let plan = &self.parts.plan;
-        if !plan.faults.has(Class::Drain) {
+        if !plan.faults.has(FaultClass::Drain) {
             return true;
         }
         let Some(record) = self.roster().nodes.remove(&node) else { return false };
@@ -158,12 +160,12 @@ impl World {
         self.moves.is_thin.get()
     }
 
-    pub(super) fn roster(&self) -> Roster {
+    pub(super) fn roster(&self) -> ClusterMetadata {
         self.witness.with(|it| it.placement.roster.clone())
     }
 
     /// Sends a command. One that is acknowledged has its effect, and one that is refused has none.
-    async fn order(&self, order: Move, chance: &mut Rng) -> Done {
+    async fn order(&self, order: OperatorMove, chance: &mut Rng) -> Done {
         let was_done = order.is_done(&self.roster());
         let done = self.call(&order.call(), None, chance).await;
         self.note("move", &[], format!("{order:?}: {done}").as_bytes());
@@ -189,9 +191,10 @@ impl World {
     /// Drains a node. Sometimes a shard is pinned to it, another drain begins in the same moment, or its power fails.
     async fn drain(self: &Rc<Self>, node: NodeId, other: NodeId, chance: &mut Rng) {
         if chance.flips() {
-            self.order(Move::Pin(self.any_shard(chance), Some(node)), chance).await;
+            self.order(OperatorMove::Pin(self.any_shard(chance), Some(node)), chance).await;
         }
-        let [first, second] = [node, other].map(|it| Move::Drain(it, Some(Drain::default())));
+        let [first, second] =
+            [node, other].map(|it| OperatorMove::Drain(it, Some(Drain::default())));
         if other != node && chance.flips() && self.may_empty(other) {
             let twin = &mut Rng::of(chance.draw(), "second drain");
             tokio::join!(self.order(first, chance), self.order(second, twin));
@@ -199,7 +202,10 @@ impl World {
             self.order(first, chance).await;
         }
         tokio::time::sleep(chance.duration(1_000..=2_000_000)).await;
-        if chance.flips() && self.phase.get() == Phase::Faults && self.running().contains(&node) {
+        if chance.flips()
+            && self.phase.get() == NodeWorldPhase::Faults
+            && self.running().contains(&node)
+        {
             let roster = self.roster();
             let is_busy = roster.drains.contains_key(&node) && !roster.hosted(node).is_empty();
             probe::sometimes!(DrainingNodeKilled, is_busy);
@@ -209,17 +215,17 @@ impl World {
 
     /// Drains a node, stops it when it is empty, and removes it. An attempt to remove it before that is refused.
     async fn retire(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
-        let begun = self.order(Move::Drain(node, Some(Drain::default())), chance).await;
+        let begun = self.order(OperatorMove::Drain(node, Some(Drain::default())), chance).await;
         if !matches!(begun, Done::Reply(_)) {
             return;
         }
         // An attempt that is still on its way could remove it later.
-        if !matches!(self.order(Move::Remove(node), chance).await, Done::Refusal(_)) {
+        if !matches!(self.order(OperatorMove::Remove(node), chance).await, Done::Refusal(_)) {
             return;
         }
         for _ in 0..DRAIN_POLLS {
             tokio::time::sleep(DRAIN_PERIOD).await;
-            if self.is_empty(node, chance).await && self.phase.get() == Phase::Faults {
+            if self.is_empty(node, chance).await && self.phase.get() == NodeWorldPhase::Faults {
                 probe::sometimes!(NodeDrained);
                 self.coming.set(self.coming.get() + 1);
                 self.remove(node, chance).await;
@@ -250,11 +256,14 @@ impl World {
     async fn remove(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let Some(machine) = self.take_away(node).await else { return };
         self.moves.removed.borrow_mut().insert(node);
-        for order in [Move::Drain(node, Some(Drain { is_complete: true })), Move::Remove(node)] {
+        for order in [
+            OperatorMove::Drain(node, Some(Drain { is_complete: true })),
+            OperatorMove::Remove(node),
+        ] {
             while self.order(order, chance).await == Done::Unknown && !self.is_wrong() {}
         }
         let is_removed = !self.roster().nodes.contains_key(&node);
-        if is_removed && (chance.flips() || self.phase.get() != Phase::Faults) {
+        if is_removed && (chance.flips() || self.phase.get() != NodeWorldPhase::Faults) {
             return;
         }
         self.machines.borrow_mut().insert(node, machine);
@@ -280,7 +289,7 @@ impl World {
     }
 
     /// Switches a machine off, and takes it out of the reach of other mishaps. None if its disk was lost meanwhile.
-    async fn take_away(&self, node: NodeId) -> Option<Machine> {
+    async fn take_away(&self, node: NodeId) -> Option<SimulatedMachine> {
         if !self.machines.borrow().contains_key(&node) {
             // It may be starting.
             tokio::time::sleep(DRAIN_PERIOD).await;
@@ -300,7 +309,7 @@ impl World {
             return Some(what);
         }
         let are_all_there = self.lost.borrow().is_subset(&self.moves.removed.borrow());
-        let is_judged = are_all_there && self.parts.plan.faults.has(Class::Drain);
+        let is_judged = are_all_there && self.parts.plan.faults.has(FaultClass::Drain);
         self.witness.with(|it| it.placement.unsettled()).filter(|_| is_judged)
     }
 }

@@ -13,7 +13,7 @@ use tasks::Shared;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
-use super::faults::Faults;
+use super::faults::NodeFaultRates;
 use crate::chance::{Odds, Rng};
 
 /// How long a message takes from one region to another.
@@ -24,14 +24,14 @@ const QUEUED_MAX: Duration = Duration::from_secs(5);
 
 /// The network between all nodes. Clones share state.
 #[derive(Clone)]
-pub struct Net(Arc<Inner>);
+pub struct SimulatedNetwork(Arc<NetworkShared>);
 
-struct Inner {
-    state: Shared<State>,
+struct NetworkShared {
+    state: Shared<NetworkState>,
     news: Notify,
 }
 
-struct State {
+struct NetworkState {
     chance: Rng,
     loss: Odds,
     overtaking: Odds,
@@ -39,10 +39,10 @@ struct State {
     /// Directed cuts between pairs of nodes.
     cuts: BTreeSet<(NodeId, NodeId)>,
     /// What is on its way, by the moment of its arrival.
-    parcels: BTreeMap<(Instant, u64), Parcel>,
+    parcels: BTreeMap<(Instant, u64), NetworkPacket>,
     /// When the last message of a lane arrives: the next one is not earlier.
     lanes: BTreeMap<(NodeId, NodeId, Lane), Instant>,
-    /// See [`Faults::thin_link`].
+    /// See [`NodeFaultRates::thin_link`].
     thin_link: Option<(NodeId, u64)>,
     /// When a thin link has sent all that it has of each class and of the classes before it.
     busy_until: BTreeMap<(NodeId, NodeId), [Instant; Class::ALL.len()]>,
@@ -54,7 +54,7 @@ struct State {
     closed: BTreeSet<NodeId>,
 }
 
-impl State {
+impl NetworkState {
     /// When the last byte of a message has left. None if it finds no room.
     fn transmit(
         &mut self,
@@ -78,23 +78,23 @@ impl State {
     }
 }
 
-struct Parcel {
+struct NetworkPacket {
     from: NodeId,
     to: NodeId,
     message: Bytes,
 }
 
 /// A node's way into the network.
-pub struct Socket {
+pub struct SimulatedSocket {
     /// The node.
     pub me: NodeId,
     /// The network.
-    pub net: Net,
+    pub net: SimulatedNetwork,
     /// Whether the machine is on.
     pub is_on: Arc<AtomicBool>,
 }
 
-impl Transport for Socket {
+impl Transport for SimulatedSocket {
     fn send(&self, to: NodeId, lane: Lane, message: Bytes) {
         if self.is_on.load(Ordering::Relaxed) {
             self.net.send(self.me, to, lane, message);
@@ -109,10 +109,10 @@ impl Transport for Socket {
     }
 }
 
-impl Net {
+impl SimulatedNetwork {
     /// A network in which nothing goes wrong yet.
     pub fn new(seed: u64, regions: Option<u32>) -> Self {
-        let state = State {
+        let state = NetworkState {
             chance: Rng::of(seed, "nodes: net"),
             loss: Odds::NEVER,
             overtaking: Odds::NEVER,
@@ -127,11 +127,11 @@ impl Net {
             reports_ports: Rng::of(seed, "nodes: ports").flips(),
             closed: BTreeSet::new(),
         };
-        Self(Arc::new(Inner { state: Shared::new(state), news: Notify::new() }))
+        Self(Arc::new(NetworkShared { state: Shared::new(state), news: Notify::new() }))
     }
 
     /// Loses and delays messages from now on as `faults` says.
-    pub fn suffer(&self, faults: &Faults) {
+    pub fn suffer(&self, faults: &NodeFaultRates) {
         self.0.state.with(|it| {
             (it.loss, it.delay_micros) = (faults.loss, faults.delay_micros);
             (it.overtaking, it.thin_link) = (faults.overtaking, faults.thin_link);
@@ -192,7 +192,7 @@ impl Net {
                 *last
             };
             state.sent += 1;
-            state.parcels.insert((arrives, state.sent), Parcel { from, to, message });
+            state.parcels.insert((arrives, state.sent), NetworkPacket { from, to, message });
         });
         self.0.news.notify_one();
     }
@@ -204,7 +204,7 @@ impl Net {
         carried: impl Fn(NodeId, NodeId, &Bytes),
     ) {
         loop {
-            while let Some(Parcel { from, to, message }) = self.due() {
+            while let Some(NetworkPacket { from, to, message }) = self.due() {
                 carried(from, to, &message);
                 let node = nodes.borrow().get(&to).cloned();
                 if let Some(node) = node {
@@ -221,7 +221,7 @@ impl Net {
         }
     }
 
-    fn due(&self) -> Option<Parcel> {
+    fn due(&self) -> Option<NetworkPacket> {
         self.0.state.with(|state| {
             let first = state.parcels.first_entry()?;
             (first.key().0 <= Instant::now()).then(|| first.remove())

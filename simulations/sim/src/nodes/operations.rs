@@ -12,12 +12,12 @@ use cluster::slots::Slot;
 use entity::digest::{hex, sha256};
 use entity::{Caller, Id, Key, Operating, Problem, ProblemClass, Stop, Time};
 use futures::future::join_all;
-use gateway::driver::{Drive, Driver};
+use gateway::driver::{Driver, RequestScope};
 use gateway::idempotency::IdempotencyKey;
 use runtime::clock::Clock;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::cluster::{Phase, World};
+use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::plan::OPERATIONS;
 use super::sockets::door::{config, ports};
 use crate::chance::Rng;
@@ -41,7 +41,7 @@ const ATTEMPTS_MAX: u32 = 40;
 const REFUSED: ProblemClass = ProblemClass { status: 409, code: "sim_sum" };
 
 /// The sums that a request has seen, or its refusal.
-type Reply = Result<Vec<u64>, Problem>;
+type IdempotentReply = Result<Vec<u64>, Problem>;
 
 /// Adds to one or two counters, which the sum of another one chooses. It may be refused before and after the first.
 fn operation(number: u64, cx: &mut Operating<'_>) -> Result<Vec<u64>, Stop> {
@@ -65,17 +65,17 @@ fn operation(number: u64, cx: &mut Operating<'_>) -> Result<Vec<u64>, Stop> {
 }
 
 /// Runs the clients until the faults are over, and then repeats all their requests.
-pub(super) async fn run(world: Rc<World>) {
+pub(super) async fn run(world: Rc<NodeWorld>) {
     let home = Slot::of(&COUNTERS[0].to_bytes());
     let is_home = |it: &Id| Slot::of(&it.to_bytes()) == home;
     let account = (0..=u128::MAX).map(Id).find(is_home).expect("every slot has ids");
-    let client = |name: &str| Client {
+    let client = |name: &str| IdempotentClient {
         world: Rc::clone(&world),
         account,
         chance: Rng::of(world.parts.plan.seed, &format!("{OPERATIONS}: {name}")),
     };
     let answered = join_all((0..CLIENTS).map(|it| client(&it.to_string()).work(it))).await;
-    while world.phase.get() == Phase::Faults {
+    while world.phase.get() == NodeWorldPhase::Faults {
         sleep(Duration::from_millis(100)).await;
     }
     let mut client = client("repeats");
@@ -93,20 +93,20 @@ impl Clock for NodeClock {
     }
 }
 
-struct Client {
-    world: Rc<World>,
+struct IdempotentClient {
+    world: Rc<NodeWorld>,
     account: Id,
     chance: Rng,
 }
 
-impl Client {
+impl IdempotentClient {
     /// Returns the requests that were answered.
-    async fn work(mut self, client: u64) -> Vec<(u64, Reply)> {
+    async fn work(mut self, client: u64) -> Vec<(u64, IdempotentReply)> {
         let duration = u64::try_from(self.world.parts.plan.duration.as_micros()).expect("seconds");
         let mut answered = Vec::new();
         for number in (0..REQUESTS_MAX).map(|it| it * CLIENTS + client) {
             sleep(self.chance.duration(10..=10 + duration / REQUESTS_MAX)).await;
-            if self.world.phase.get() != Phase::Faults {
+            if self.world.phase.get() != NodeWorldPhase::Faults {
                 break;
             }
             // A twin stands for an attempt whose client has stopped waiting.
@@ -121,9 +121,9 @@ impl Client {
         answered
     }
 
-    async fn repeat(&mut self, number: u64, first: &Reply) {
+    async fn repeat(&mut self, number: u64, first: &IdempotentReply) {
         let name = hex(&sha256(number.to_string().as_bytes()));
-        let stored = |world: &World| world.witness.with(|it| it.count_replies(name.as_bytes()));
+        let stored = |world: &NodeWorld| world.witness.with(|it| it.count_replies(name.as_bytes()));
         let before = stored(&self.world);
         let repeat = self.request(number).await;
         if repeat.as_ref() != Some(first) {
@@ -149,7 +149,7 @@ impl Client {
         }
     }
 
-    async fn request(&mut self, number: u64) -> Option<Reply> {
+    async fn request(&mut self, number: u64) -> Option<IdempotentReply> {
         let key = IdempotencyKey::new(&Caller::Account(self.account), number.to_string(), [0; 32]);
         self.attempts(Some(key), move |cx| operation(number, cx)).await
     }
@@ -159,13 +159,13 @@ impl Client {
         &mut self,
         key: Option<IdempotencyKey>,
         operation: impl Fn(&mut Operating<'_>) -> Result<Vec<u64>, Stop> + Copy + Send + 'static,
-    ) -> Option<Reply> {
+    ) -> Option<IdempotentReply> {
         for _ in 0..ATTEMPTS_MAX {
             if let Some(client) = self.world.any_client(&mut self.chance) {
                 let context = client.router().peers().context().clone();
                 let ports = ports(self.chance.draw(), Arc::new(NodeClock(client.clone())));
                 let driver = Driver::new(&client, &ports, &config(), &Secret::of(&[0; 32]));
-                let drive = Drive {
+                let drive = RequestScope {
                     caller: Caller::Account(self.account),
                     key: key.clone(),
                     deadline: Instant::now() + TIMEOUT,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::record::Record;
 use cluster::transport::NodeId;
 
@@ -11,27 +11,27 @@ use crate::finding::{Finding, Oracle};
 
 /// Follows the records of the meta group.
 #[derive(Default)]
-pub struct Placement {
+pub struct PlacementChecker {
     rows: BTreeMap<Bytes, Bytes>,
     /// What these rows say. A node may know less.
-    pub roster: Roster,
+    pub roster: ClusterMetadata,
 }
 
-impl Placement {
+impl PlacementChecker {
     /// Takes in the next record.
     ///
     /// # Errors
     ///
     /// When a shard is assigned to a node that is not in the cluster, or two nodes are emptied at once.
     pub fn record(&mut self, record: &Record) -> Result<(), Finding> {
-        let (from, to) = Roster::rows();
+        let (from, to) = ClusterMetadata::rows();
         for write in record.writes.iter().filter(|it| from[..] <= it.key && it.key < to[..]) {
             match &write.value {
                 Some(row) => self.rows.insert(write.key.clone(), row.clone()),
                 None => self.rows.remove(&write.key),
             };
         }
-        let before = std::mem::replace(&mut self.roster, Roster::read(self.rows.clone()));
+        let before = std::mem::replace(&mut self.roster, ClusterMetadata::read(self.rows.clone()));
         let (after, holders) = (&self.roster, holders(&self.roster));
         let stranger = holders.iter().find(|it| !after.nodes.contains_key(it));
         Oracle::Moves.checks(stranger.is_none(), || {
@@ -58,7 +58,7 @@ impl Placement {
     }
 }
 
-fn holders(roster: &Roster) -> BTreeSet<NodeId> {
+fn holders(roster: &ClusterMetadata) -> BTreeSet<NodeId> {
     let members = roster.assignments.values().flat_map(|it| &it.members);
     members.map(|it| NodeId(it.node)).collect()
 }

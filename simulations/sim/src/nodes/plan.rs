@@ -2,21 +2,21 @@
 
 use std::time::Duration;
 
-use cluster::executor::Knobs;
+use cluster::executor::ExecutorLimits;
 use cluster::transport::NodeId;
-use probe::{Knob, Mutant, Setting};
+use probe::{Knob, Mutant, ProbeConfig};
 use raft::timing::Timing;
 
-use super::faults::{Class, Faults};
+use super::faults::{FaultClass, NodeFaultRates};
 use super::sockets;
 use crate::chance::{Odds, Rng};
 use crate::scenario::Scenario;
 use crate::stir;
-use crate::workloads::catalogue::{self, Shape};
+use crate::workloads::catalogue::{self, WorldShape};
 
 /// Everything that is drawn before anything happens.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct NodeSeedPlan {
     /// The seed.
     pub seed: u64,
     /// How many nodes.
@@ -28,7 +28,7 @@ pub struct Plan {
     /// How many copies of each.
     pub copies: u8,
     /// Limits of the executors.
-    pub knobs: Knobs,
+    pub knobs: ExecutorLimits,
     /// Time and sizes of the groups.
     pub timing: Timing,
     /// Bytes of a segment of the log.
@@ -36,11 +36,11 @@ pub struct Plan {
     /// How long things go wrong.
     pub duration: Duration,
     /// What goes wrong.
-    pub faults: Faults,
+    pub faults: NodeFaultRates,
     /// Which workloads run.
     pub workloads: Vec<&'static str>,
     /// Plan of the connected clients, if the seed has any.
-    pub sockets: Option<sockets::plan::Plan>,
+    pub sockets: Option<sockets::plan::SocketPlan>,
     /// Commands of one workload while things go wrong, at most.
     pub calls_max: u64,
     /// Commands under an `Idempotency-Key` instead of a name of their node.
@@ -56,12 +56,12 @@ pub struct Plan {
     /// Bytes of a log above which it is shortened.
     pub log_bytes_max: u64,
     /// What is moved in the program itself.
-    pub setting: Setting,
+    pub setting: ProbeConfig,
     /// What the seed is narrowed to.
     pub scenario: Scenario,
 }
 
-impl Plan {
+impl NodeSeedPlan {
     /// A scenario that spells out the workloads, faults, points and knobs that the seed chooses.
     pub fn explicit(&self) -> Scenario {
         Scenario {
@@ -77,7 +77,7 @@ impl Plan {
     /// The names of all classes of faults that happen.
     fn classes(&self) -> impl Iterator<Item = &'static str> {
         let of_sockets = self.sockets.iter().flat_map(|it| it.faults.classes());
-        self.faults.classes().map(Class::name).chain(of_sockets)
+        self.faults.classes().map(FaultClass::name).chain(of_sockets)
     }
 
     /// Adds a mutant to the plan.
@@ -88,9 +88,9 @@ impl Plan {
     }
 
     /// What its workloads have to know.
-    pub fn shape(&self) -> Shape {
+    pub fn shape(&self) -> WorldShape {
         let Self { shards, pull_above_followers, .. } = *self;
-        Shape { shards, pull_above_followers, has_public_feed: self.has_privacy() }
+        WorldShape { shards, pull_above_followers, has_public_feed: self.has_privacy() }
     }
 
     /// The names of all that runs.
@@ -143,7 +143,7 @@ fn names() -> Vec<&'static str> {
     names
 }
 
-impl Plan {
+impl NodeSeedPlan {
     /// What a seed means.
     pub fn new(seed: u64) -> Self {
         Self::of(seed, &Scenario::default())
@@ -160,16 +160,16 @@ impl Plan {
             _ => 3,
         };
         let workloads = catalogue::draw(seed, &mut chance, &FIRST);
-        let faults = Faults::new(seed, scenario);
+        let faults = NodeFaultRates::new(seed, scenario);
         let millis = chance.magnitude(2_000..=30_000);
         let shards = u32::try_from(chance.within(1..=4)).expect("small");
-        let sockets = sockets::plan::Plan::new(seed, scenario);
+        let sockets = sockets::plan::SocketPlan::new(seed, scenario);
         let mut knobs = knobs(&mut Rng::of(seed, "nodes: knobs"));
         let mut setting = stir::setting(seed, scenario);
         // One read of a device asks about all items of a page at once. A queue that is shorter than a page would refuse
         // it for ever, so devices meet overload only at the points that inject it.
         if sockets.is_some() {
-            knobs.queue_max = Knobs::default().queue_max;
+            knobs.queue_max = ExecutorLimits::default().queue_max;
             setting.knobs.remove(&Knob::InboxItems);
         }
         Self {
@@ -184,7 +184,7 @@ impl Plan {
             timing: timing(&mut chance, scenario),
             segment_bytes: chance.magnitude(4_000..=1_000_000),
             duration: Duration::from_millis(scenario.lasting.unwrap_or(millis)),
-            loses_some: nodes >= 3 && copies >= 3 && faults.has(Class::Lose),
+            loses_some: nodes >= 3 && copies >= 3 && faults.has(FaultClass::Lose),
             faults,
             workloads: scenario.workloads(&names(), &workloads),
             sockets,
@@ -229,14 +229,14 @@ fn timing(chance: &mut Rng, scenario: &Scenario) -> Timing {
 }
 
 /// Limits, each of them small in half of all seeds.
-fn knobs(chance: &mut Rng) -> Knobs {
-    let usual = Knobs::default();
+fn knobs(chance: &mut Rng) -> ExecutorLimits {
+    let usual = ExecutorLimits::default();
     let mut small = |usual: usize, min: u64, max: u64| {
         let drawn = usize::try_from(chance.magnitude(min..=max)).expect("small");
         if chance.flips() { drawn } else { usual }
     };
     let outbox_bytes_soft = small(usual.outbox_bytes_soft, 4_096, 65_536);
-    let knobs = Knobs {
+    let knobs = ExecutorLimits {
         queue_max: small(usual.queue_max, 4, 64),
         batch_commands_max: small(usual.batch_commands_max, 1, 16),
         batch_bytes: small(usual.batch_bytes, 1, 8_192),
@@ -251,5 +251,8 @@ fn knobs(chance: &mut Rng) -> Knobs {
         load_rows: small(usual.load_rows, 1, 32),
         ..usual
     };
-    Knobs { journal_part_bytes: knobs.load_rows.pow(2).min(usual.journal_part_bytes), ..knobs }
+    ExecutorLimits {
+        journal_part_bytes: knobs.load_rows.pow(2).min(usual.journal_part_bytes),
+        ..knobs
+    }
 }

@@ -9,10 +9,10 @@ use cluster::transport::NodeId;
 use raft::group::Group;
 use workload::{Call, Done};
 
-use super::cluster::{Phase, World};
+use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::load::attempt;
-use super::machine::{Failure, Machine};
-use super::moves::Subject;
+use super::machine::{DiskFailure, SimulatedMachine};
+use super::moves::MoveSubject;
 use crate::chance::Rng;
 
 /// Poll interval for pending writes of a disk, and the number of polls.
@@ -25,7 +25,7 @@ const WRITES_MAX: u64 = 24;
 /// Most attempts to rejoin a node whose disk was lost.
 const JOINS_MAX: u32 = 200;
 
-impl World {
+impl NodeWorld {
     /// Cuts the power, waits, and switches the machine on again; now and then with rotten bits.
     pub(super) async fn kill(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let is_announced = chance.hits(self.parts.plan.faults.announced);
@@ -58,7 +58,7 @@ impl World {
     /// Waits a little until the disk of a machine has something to do: then a crash hurts most.
     async fn wait_for_writes(&self, node: NodeId) {
         for _ in 0..WRITES_LOOKS {
-            if self.machines.borrow().get(&node).is_some_and(Machine::is_writing) {
+            if self.machines.borrow().get(&node).is_some_and(SimulatedMachine::is_writing) {
                 return;
             }
             tokio::time::sleep(WRITES_PERIOD).await;
@@ -70,19 +70,19 @@ impl World {
         if !self.running().contains(&node) {
             return;
         }
-        let failure = *chance.pick(&Failure::ALL);
+        let failure = *chance.pick(&DiskFailure::ALL);
         // Rows are flushed now and then only.
-        let turns = if failure == Failure::Rows { 30 } else { 1 };
+        let turns = if failure == DiskFailure::Rows { 30 } else { 1 };
         for _ in 0..turns {
-            if self.phase.get() == Phase::Faults {
+            if self.phase.get() == NodeWorldPhase::Faults {
                 self.until_dark(node, &|it| it.fail(failure)).await;
             }
         }
-        let is_dark = self.machines.borrow().get(&node).is_some_and(Machine::is_dark);
+        let is_dark = self.machines.borrow().get(&node).is_some_and(SimulatedMachine::is_dark);
         match failure {
-            Failure::Sync => probe::sometimes!(SyncFailed, is_dark),
-            Failure::Space => probe::sometimes!(LogFull, is_dark),
-            Failure::Rows => probe::sometimes!(FlushFailed, is_dark),
+            DiskFailure::Sync => probe::sometimes!(SyncFailed, is_dark),
+            DiskFailure::Space => probe::sometimes!(LogFull, is_dark),
+            DiskFailure::Rows => probe::sometimes!(FlushFailed, is_dark),
         }
         if !self.running().contains(&node) {
             return;
@@ -101,14 +101,15 @@ impl World {
     }
 
     /// Does something to a machine that runs, and waits a little until its log has come to an end.
-    async fn until_dark(&self, node: NodeId, work: &dyn Fn(&Machine) -> bool) {
-        let on_machine =
-            |work: &dyn Fn(&Machine) -> bool| self.machines.borrow().get(&node).is_some_and(work);
+    async fn until_dark(&self, node: NodeId, work: &dyn Fn(&SimulatedMachine) -> bool) {
+        let on_machine = |work: &dyn Fn(&SimulatedMachine) -> bool| {
+            self.machines.borrow().get(&node).is_some_and(work)
+        };
         if !on_machine(work) {
             return;
         }
         for _ in 0..WRITES_LOOKS {
-            if on_machine(&Machine::is_dark) {
+            if on_machine(&SimulatedMachine::is_dark) {
                 return;
             }
             tokio::time::sleep(WRITES_PERIOD).await;
@@ -141,7 +142,7 @@ impl World {
             return;
         }
         self.hurt(node);
-        self.moves.in_doubt.borrow_mut().insert(Subject::Node(node));
+        self.moves.in_doubt.borrow_mut().insert(MoveSubject::Node(node));
         let Some(record) = self.record_of(node) else { return };
         self.switch_off(node).await;
         self.machines.borrow_mut().remove(&node);
@@ -167,7 +168,7 @@ impl World {
                 && let Some(number) =
                     joined(attempt(&client, &Call::command(&MetaKey, &join), None).await)
             {
-                let machine = Machine::new(&self.parts, number);
+                let machine = SimulatedMachine::new(&self.parts, number);
                 self.newest.set(self.newest.get().max(number.0));
                 self.machines.borrow_mut().insert(number, machine);
                 self.switch_on(number).await;

@@ -31,7 +31,7 @@ const EVENTS_PER_RECONNECT: u64 = 30;
 
 /// What readers of all nodes saw.
 #[derive(Default)]
-pub struct Readers {
+pub struct ReaderObservations {
     /// The item that the first reader saw at each position.
     items: BTreeMap<(u64, Offset), u64>,
     /// How far each node has read.
@@ -44,7 +44,7 @@ pub struct Readers {
     pub violation: Option<String>,
 }
 
-impl Readers {
+impl ReaderObservations {
     /// A client has learned that a command to a counter was done.
     pub fn added(&mut self, counter: &Address, add: &[u8], now: Time) {
         let (Some(counter), Ok(add)) = (u64::from_bytes(&counter.key), Add::decode(add)) else {
@@ -130,7 +130,7 @@ pub fn counters() -> impl Iterator<Item = u64> {
 
 /// Reads on one node, as long as it lives.
 pub fn begin(
-    readers: &Arc<Shared<Readers>>,
+    readers: &Arc<Shared<ReaderObservations>>,
     context: &NodeContext,
     client: &Client,
     began: Instant,
@@ -143,7 +143,12 @@ pub fn begin(
     }
 }
 
-async fn follow(readers: Arc<Shared<Readers>>, context: NodeContext, client: Client, counter: u64) {
+async fn follow(
+    readers: Arc<Shared<ReaderObservations>>,
+    context: NodeContext,
+    client: Client,
+    counter: u64,
+) {
     let node = client.router().peers().me();
     let entity = Address { kind: Counters::TAG, key: counter.to_bytes() };
     let stream = StreamId { entity, stream: Log::TAG };
@@ -165,7 +170,7 @@ async fn follow(readers: Arc<Shared<Readers>>, context: NodeContext, client: Cli
 }
 
 async fn ask(
-    readers: Arc<Shared<Readers>>,
+    readers: Arc<Shared<ReaderObservations>>,
     context: NodeContext,
     client: Client,
     counter: u64,

@@ -9,7 +9,7 @@ use cluster::transport::NodeId;
 use raft::group::Group;
 use workload::{Call, Done};
 
-use super::cluster::World;
+use super::cluster::NodeWorld;
 use crate::timeline::{Colour, Operation, Timeline};
 
 /// Poll interval for the leaders.
@@ -17,17 +17,17 @@ const PERIOD: Duration = Duration::from_millis(5);
 
 /// What is kept so far, if anything is wanted.
 #[derive(Debug, Default)]
-pub struct Recorder(Option<RefCell<Kept>>);
+pub struct TimelineRecorder(Option<RefCell<RecordedTimeline>>);
 
 #[derive(Debug, Default)]
-struct Kept {
+struct RecordedTimeline {
     timeline: Timeline,
     looked: Duration,
     /// The leader of each shard, with term and activation.
     leaders: BTreeMap<ShardId, (NodeId, u64, u64)>,
 }
 
-impl Recorder {
+impl TimelineRecorder {
     /// Keeps something, or nothing.
     pub fn new(is_wanted: bool) -> Self {
         Self(is_wanted.then(RefCell::default))
@@ -39,7 +39,7 @@ impl Recorder {
     }
 }
 
-impl World {
+impl NodeWorld {
     /// Keeps something.
     pub(super) fn draw(&self, work: impl FnOnce(&mut Timeline, Duration)) {
         if let Some(kept) = &self.recorder.0 {

@@ -8,13 +8,13 @@ use engine::{EngineError, Mark, Row};
 use raft::group::Group;
 use raft::proposal::Member;
 
-use super::cluster::World;
+use super::cluster::NodeWorld;
 use crate::finding::Oracle;
 
 /// Replicas are compared once in this many checks of the invariants, one shard at a time.
 const LOOKS: usize = 5;
 
-impl World {
+impl NodeWorld {
     /// Compares copies while everything happens.
     pub(super) fn compare_in_turn(&self, looks: u64) {
         let looks = usize::try_from(looks).unwrap_or(0);
@@ -56,8 +56,8 @@ impl World {
         }
     }
 
-    fn compare(&self, id: GroupId, copies: impl IntoIterator<Item = (Member, Copy)>) {
-        let mut firsts: BTreeMap<u64, (Member, Copy)> = BTreeMap::new();
+    fn compare(&self, id: GroupId, copies: impl IntoIterator<Item = (Member, ReplicaContents)>) {
+        let mut firsts: BTreeMap<u64, (Member, ReplicaContents)> = BTreeMap::new();
         for (member, copy) in copies {
             let Some((first, expected)) = firsts.get(&copy.applied) else {
                 firsts.insert(copy.applied, (member, copy));
@@ -75,18 +75,18 @@ impl World {
 
 /// What a copy has: up to which entry, what it says of that entry, and its rows.
 #[derive(Eq, PartialEq)]
-struct Copy {
+struct ReplicaContents {
     applied: u64,
     detail: Bytes,
     rows: Vec<Row>,
 }
 
-fn copy(group: &Group) -> Result<Copy, EngineError> {
+fn copy(group: &Group) -> Result<ReplicaContents, EngineError> {
     let mut view = group.engine().snapshot(group.id())?;
     let mut rows = Vec::new();
     while let Some(chunk) = view.next_chunk(1 << 20)? {
         rows.extend(chunk);
     }
     let Mark { applied, ref detail, .. } = *view.mark();
-    Ok(Copy { applied, detail: detail.clone(), rows })
+    Ok(ReplicaContents { applied, detail: detail.clone(), rows })
 }

@@ -1,25 +1,24 @@
 //! A seed from its beginning to its report.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::sync::{Arc, mpsc};
-use std::thread;
 use std::time::Duration;
+use std::{fmt, thread};
 
-use probe::{Mutant, Seen, setting};
+use probe::{Mutant, ProbeReport, setting};
 use tokio::runtime::{Builder, RngSeed};
 use tokio::task::{JoinHandle, LocalSet};
 use workload::View;
 
 use super::bustle::BUSTLE_MAX;
-use super::cluster::{Phase, World};
-use super::ending::Gate;
-use super::plan::Plan;
+use super::cluster::{NodeWorld, NodeWorldPhase};
+use super::ending::SettledClusterClient;
+use super::plan::NodeSeedPlan;
 use super::readers;
-use super::sockets::state::Counts;
-use crate::case::Look;
+use super::sockets::state::SocketCounts;
+use crate::case::ObservationOptions;
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle, Under, Wrong};
 use crate::timeline::Timeline;
@@ -33,7 +32,7 @@ compile_error!(
 
 /// What came of a seed.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Report {
+pub struct NodeSeedReport {
     /// The seed.
     pub seed: u64,
     /// Nodes, shards, copies.
@@ -59,13 +58,13 @@ pub struct Report {
     /// How long it took, in seconds of virtual time.
     pub seconds: u64,
     /// Counts of what happened to connected clients.
-    pub sockets: Option<Counts>,
+    pub sockets: Option<SocketCounts>,
     /// Which workloads ran.
     pub workloads: Vec<&'static str>,
     /// How many faults of each class came up.
     pub events: BTreeMap<&'static str, u64>,
     /// What was seen of the program.
-    pub seen: Seen,
+    pub seen: ProbeReport,
     /// The timeline, if it was recorded.
     pub timeline: Timeline,
     /// The first thing that was wrong.
@@ -87,7 +86,7 @@ fn begin(work: impl FnOnce() + Send + 'static) {
 }
 
 /// Runs a plan to its end, in a thread of its own: what is seeded once in each thread, is for it.
-pub fn run(mut plan: Plan, look: Look) -> Report {
+pub fn run(mut plan: NodeSeedPlan, look: ObservationOptions) -> NodeSeedReport {
     // The mutant of `probe::assert_kills` is thread-local.
     let injected = Mutant::ALL.iter().copied().find(|it| setting::is_broken(*it));
     plan.setting.mutant = plan.setting.mutant.or(injected);
@@ -106,7 +105,7 @@ pub fn run(mut plan: Plan, look: Look) -> Report {
         Ok(Err(panic)) => Oracle::Panic.finds(panic),
         Err(_) => Oracle::Patience.finds(format!("it does not end within {} s", TIMEOUT.as_secs())),
     };
-    Report {
+    NodeSeedReport {
         seed,
         shape,
         hash: "-".to_owned(),
@@ -122,13 +121,13 @@ pub fn run(mut plan: Plan, look: Look) -> Report {
         sockets: None,
         workloads,
         events: BTreeMap::new(),
-        seen: Seen::default(),
+        seen: ProbeReport::default(),
         timeline: Timeline::default(),
         violation: Some(ran),
     }
 }
 
-fn simulate(plan: Plan, look: Look) -> Report {
+fn simulate(plan: NodeSeedPlan, look: ObservationOptions) -> NodeSeedReport {
     let runtime = Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -137,7 +136,7 @@ fn simulate(plan: Plan, look: Look) -> Report {
         .expect("a runtime without sockets needs nothing that could be missing");
     let tasks = LocalSet::new();
     let (world, is_whole) = tasks.block_on(&runtime, async {
-        let world = World::new(plan, look);
+        let world = NodeWorld::new(plan, look);
         let until = look.until.unwrap_or(Duration::MAX);
         let violated = world.witness.with(|it| Arc::clone(&it.violated));
         let is_whole = tokio::select! {
@@ -159,7 +158,7 @@ fn simulate(plan: Plan, look: Look) -> Report {
     report(&world)
 }
 
-async fn live(world: &Rc<World>) {
+async fn live(world: &Rc<NodeWorld>) {
     if world.parts.plan.names().is_empty() {
         return world.blame(Oracle::Load.finds("no workload runs"));
     }
@@ -178,7 +177,7 @@ async fn live(world: &Rc<World>) {
     if world.is_wrong() {
         return;
     }
-    world.phase.set(Phase::Faults);
+    world.phase.set(NodeWorldPhase::Faults);
     world.begin_mishaps();
     world.trouble_database();
     if world.parts.plan.scenario.replica_reads {
@@ -225,7 +224,7 @@ async fn live(world: &Rc<World>) {
 
 /// Waits for the clients, and repeats what they have sent under a key.
 async fn end_clients(
-    world: &World,
+    world: &NodeWorld,
     working: Vec<JoinHandle<()>>,
     operations: Option<JoinHandle<()>>,
 ) {
@@ -244,10 +243,10 @@ async fn end_clients(
     world.repeat_calls().await;
 }
 
-fn check(world: &Rc<World>, runtime: &tokio::runtime::Runtime, tasks: &LocalSet) {
+fn check(world: &Rc<NodeWorld>, runtime: &tokio::runtime::Runtime, tasks: &LocalSet) {
     let mut chance = Rng::of(world.parts.plan.seed, "check");
     let Some(client) = world.any_client(&mut chance) else { return };
-    let mut gate = Gate { runtime, tasks, client };
+    let mut gate = SettledClusterClient { runtime, tasks, client };
     for crew in &mut std::mem::take(&mut *world.crews.borrow_mut()) {
         let view = &mut View::of(&mut gate);
         if let Err(what) = crew.workload.check(view) {
@@ -260,7 +259,7 @@ fn check(world: &Rc<World>, runtime: &tokio::runtime::Runtime, tasks: &LocalSet)
     }
 }
 
-fn check_readers(world: &World, view: &mut View<'_>) -> Result<(), Wrong> {
+fn check_readers(world: &NodeWorld, view: &mut View<'_>) -> Result<(), Wrong> {
     let nodes: Vec<_> = world.going().into_keys().collect();
     for counter in readers::counters() {
         let totals = view.ask(&counter, &Total {})?;
@@ -269,12 +268,12 @@ fn check_readers(world: &World, view: &mut View<'_>) -> Result<(), Wrong> {
     Ok(())
 }
 
-fn report(world: &World) -> Report {
+fn report(world: &NodeWorld) -> NodeSeedReport {
     let (plan, counts) = (&world.parts.plan, &world.counts);
     let seen = setting::seen();
     let overfull = seen.overfull.as_ref().map(|it| Oracle::Bounds.finds(it.as_str()));
     let (applied, violation) = world.witness.with(|it| (it.applied, it.violation.clone()));
-    Report {
+    NodeSeedReport {
         seed: plan.seed,
         shape: (plan.nodes, plan.shards, plan.copies),
         hash: world.trace.with(|it| it.to_string()),
@@ -296,10 +295,11 @@ fn report(world: &World) -> Report {
     }
 }
 
-impl Report {
+impl NodeSeedReport {
     /// How much of what happened.
     pub fn sums(&self) -> Vec<(&'static str, u64)> {
-        let Counts { connections, pushed, recovered, gaps, .. } = self.sockets.unwrap_or_default();
+        let SocketCounts { connections, pushed, recovered, gaps, .. } =
+            self.sockets.unwrap_or_default();
         vec![
             ("seconds", self.seconds),
             ("messages", self.messages),
@@ -317,7 +317,7 @@ impl Report {
     }
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for NodeSeedReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, hash, messages, calls, unknown, faults, kills, applied, .. } = self;
         let (nodes, shards, copies) = self.shape;

@@ -16,7 +16,7 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
 use workload::Call;
 
-use super::cluster::{Phase, World};
+use super::cluster::{NodeWorld, NodeWorldPhase};
 use super::load::attempt;
 use crate::chance::Rng;
 use crate::finding::Oracle;
@@ -29,11 +29,11 @@ const PAIRS: [[u64; 2]; 2] = [[9_000, 9_001], [9_002, 9_003]];
 const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// When each counter was known to have which sum.
-type Acknowledged = Rc<RefCell<Vec<(u64, Instant, u64)>>>;
+type AcknowledgedSums = Rc<RefCell<Vec<(u64, Instant, u64)>>>;
 
 /// A client with a session.
-struct Session {
-    world: Rc<World>,
+struct SessionClient {
+    world: Rc<NodeWorld>,
     chance: Rng,
     /// The node that it stays with, mostly.
     client: Option<Client>,
@@ -41,10 +41,10 @@ struct Session {
 }
 
 /// Runs the clients while things go wrong.
-pub(super) fn begin(world: &Rc<World>) {
-    let acknowledged = Acknowledged::default();
+pub(super) fn begin(world: &Rc<NodeWorld>) {
+    let acknowledged = AcknowledgedSums::default();
     for pair in PAIRS {
-        let session = |name| Session {
+        let session = |name| SessionClient {
             world: Rc::clone(world),
             chance: Rng::of(world.parts.plan.seed, &format!("{name} of {pair:?}")),
             client: None,
@@ -56,8 +56,8 @@ pub(super) fn begin(world: &Rc<World>) {
     }
 }
 
-impl Session {
-    async fn write(mut self, pair: [u64; 2], acknowledged: Acknowledged) {
+impl SessionClient {
+    async fn write(mut self, pair: [u64; 2], acknowledged: AcknowledgedSums) {
         while self.pause(300_000).await {
             for counter in pair {
                 let add = Call::command(&counter, &Add { operation: 1, amount: 1 });
@@ -84,7 +84,7 @@ impl Session {
         }
     }
 
-    async fn read_eventually(mut self, counter: u64, acknowledged: Acknowledged) {
+    async fn read_eventually(mut self, counter: u64, acknowledged: AcknowledgedSums) {
         while self.pause(100_000).await {
             let bound = self.chance.flips().then(|| self.chance.duration(0..=2_000_000));
             let (total, asked) = (Call::query(&counter, &Total {}), Instant::now());
@@ -104,7 +104,7 @@ impl Session {
     /// Waits for up to so many microseconds. Returns whether to go on.
     async fn pause(&mut self, micros: u64) -> bool {
         sleep(self.chance.duration(100..=micros)).await;
-        self.world.phase.get() == Phase::Faults
+        self.world.phase.get() == NodeWorldPhase::Faults
     }
 
     fn expect(&self, read: Option<u64>, least: u64, why: &str) {

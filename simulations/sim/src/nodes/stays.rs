@@ -3,25 +3,25 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::record::Record;
-use cluster::sharing::{GroupId, Residence, Stage};
+use cluster::sharing::{GroupId, Residence, ResidenceStage};
 use cluster::slots::ShardId;
 use cluster::storage;
 
 use crate::finding::{Finding, Oracle};
 
-type Rows = BTreeMap<Bytes, Bytes>;
+type MigratedRows = BTreeMap<Bytes, Bytes>;
 
 /// What the committed records of each group have made of each shard.
 #[derive(Default)]
-pub(super) struct Stays {
-    stays: BTreeMap<(GroupId, ShardId), (Option<Stage>, Rows)>,
+pub(super) struct MigrationChecker {
+    stays: BTreeMap<(GroupId, ShardId), (Option<ResidenceStage>, MigratedRows)>,
     /// The shards that run nowhere, with their last epoch and rows.
-    sealed: BTreeMap<ShardId, (u32, Rows)>,
+    sealed: BTreeMap<ShardId, (u32, MigratedRows)>,
 }
 
-impl Stays {
+impl MigrationChecker {
     /// Takes in the next record of a shard in a group. Returns whether it is one of an executor.
     pub(super) fn record(
         &mut self,
@@ -39,26 +39,29 @@ impl Stays {
         let check = |holds, what| {
             Oracle::Moves.checks(holds, || format!("shard {} in group {group} {what}", shard.0))
         };
-        let was_serving = matches!(stage, None | Some(Stage::Serving));
+        let was_serving = matches!(stage, None | Some(ResidenceStage::Serving));
         let Some(Residence { epoch, stage: next, .. }) = Residence::in_record(record) else {
-            check(*stage != Some(Stage::Sealed), "has a record behind its seal")?;
+            check(*stage != Some(ResidenceStage::Sealed), "has a record behind its seal")?;
             return Ok(was_serving);
         };
         match next {
-            Stage::Sealed => {
+            ResidenceStage::Sealed => {
                 let before = self.sealed.insert(shard, (epoch, rows.clone()));
                 check(was_serving && before.is_none(), "is sealed, and did not run there")?;
             }
-            Stage::Serving => {
+            ResidenceStage::Serving => {
                 let is_same =
                     self.sealed.remove(&shard).is_some_and(|it| it.0 + 1 == epoch && it.1 == *rows);
                 check(is_same, "begins with other rows than those of its seal")?;
             }
-            Stage::Filling(_) | Stage::Cleared => {
+            ResidenceStage::Filling(_) | ResidenceStage::Cleared => {
                 let is_needed = self.sealed.contains_key(&shard)
-                    && *stage == Some(Stage::Sealed)
+                    && *stage == Some(ResidenceStage::Sealed)
                     && self.sealed[&shard].0 == epoch;
-                check(*stage != Some(Stage::Serving) && !is_needed, "loses its only rows")?;
+                check(
+                    *stage != Some(ResidenceStage::Serving) && !is_needed,
+                    "loses its only rows",
+                )?;
             }
         }
         *stage = Some(next);
@@ -66,7 +69,7 @@ impl Stays {
     }
 
     /// What is left to migrate or to remove, if anything is.
-    pub(super) fn unsettled(&self, roster: &Roster) -> Option<String> {
+    pub(super) fn unsettled(&self, roster: &ClusterMetadata) -> Option<String> {
         if let Some((shard, home)) = roster.homes.iter().find(|it| it.1.migration.is_some()) {
             return Some(format!("shard {} migrates: {home:?}", shard.0));
         }

@@ -7,7 +7,7 @@ use cluster::transport::NodeId;
 use raft::group::Group;
 use tasks::NodeContext;
 
-use super::cluster::{Phase, World};
+use super::cluster::{NodeWorld, NodeWorldPhase};
 use crate::chance::Rng;
 use crate::finding::Oracle;
 
@@ -22,7 +22,7 @@ const ENTRIES_TICKS_MAX: u32 = 200;
 /// Time after the suspension of a machine within which messages in flight to it have arrived.
 const ARRIVAL: Duration = Duration::from_millis(50);
 
-impl World {
+impl NodeWorld {
     /// A node stands still, and then goes on: half of the time at once, and otherwise slowly at first, as a process
     /// does whose tasks have to wait for the processor. Time passes between them then, and what is new may be handled
     /// before what has waited. Half of the time it is a machine that is suspended, whose network is back last: it knows
@@ -30,7 +30,7 @@ impl World {
     pub(super) async fn stand_still(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let is_suspended = chance.flips();
         let node = self.busy_leader().await.filter(|_| chance.flips()).unwrap_or(node);
-        let is_over = || self.phase.get() != Phase::Faults;
+        let is_over = || self.phase.get() != NodeWorldPhase::Faults;
         let Some(context) = self.context_of(node).filter(|_| !is_over()) else { return };
         probe::sometimes!(LeaderPaused, self.led_by(node).next().is_some());
         self.propose_again(node, chance).await;

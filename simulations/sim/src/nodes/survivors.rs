@@ -8,12 +8,12 @@ use cluster::transport::NodeId;
 use engine::State;
 use raft::group::Group;
 
-use super::cluster::World;
+use super::cluster::NodeWorld;
 use crate::chance::Rng;
 
 /// What becomes of a node that does not go on.
 #[derive(Clone, Copy, Debug)]
-enum Fate {
+enum NodeFate {
     /// It is off.
     Off,
     /// It stands still.
@@ -26,9 +26,10 @@ enum Fate {
     Deaf,
 }
 
-const FATES: [Fate; 5] = [Fate::Off, Fate::Still, Fate::CutOff, Fate::Mute, Fate::Deaf];
+const FATES: [NodeFate; 5] =
+    [NodeFate::Off, NodeFate::Still, NodeFate::CutOff, NodeFate::Mute, NodeFate::Deaf];
 
-impl World {
+impl NodeWorld {
     /// Leaves nodes behind that can be missed, each broken in its way for ever: every group has a quorum
     /// of sound members among those that go on, and they have to do without the rest.
     pub(super) async fn leave_some(self: &Rc<Self>) {
@@ -44,23 +45,23 @@ impl World {
         }
     }
 
-    async fn leave(self: &Rc<Self>, node: NodeId, fate: Fate) {
+    async fn leave(self: &Rc<Self>, node: NodeId, fate: NodeFate) {
         self.note("left", &[u64::from(node.0)], format!("{fate:?}").as_bytes());
         self.draw_fault(node, format!("left for ever: {fate:?}"));
         self.lost.borrow_mut().insert(node);
         match fate {
-            Fate::Off => self.switch_off(node).await,
-            Fate::Still => {
+            NodeFate::Off => self.switch_off(node).await,
+            NodeFate::Still => {
                 if let Some(running) = &self.machines.borrow()[&node].running {
                     running.context.pause();
                 }
             }
-            Fate::CutOff | Fate::Mute | Fate::Deaf => {
+            NodeFate::CutOff | NodeFate::Mute | NodeFate::Deaf => {
                 for other in self.nodes().filter(|it| *it != node) {
-                    if !matches!(fate, Fate::Deaf) {
+                    if !matches!(fate, NodeFate::Deaf) {
                         self.parts.net.cut(node, other);
                     }
-                    if !matches!(fate, Fate::Mute) {
+                    if !matches!(fate, NodeFate::Mute) {
                         self.parts.net.cut(other, node);
                     }
                 }

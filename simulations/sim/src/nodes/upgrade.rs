@@ -12,17 +12,17 @@ use entity::Release;
 use tokio::time::sleep;
 use workload::Call;
 
-use super::cluster::World;
-use super::plan::Plan;
+use super::cluster::NodeWorld;
+use super::plan::NodeSeedPlan;
 use crate::chance::Rng;
 
 /// The release that a node announces when the world begins.
-pub(super) fn first_release(plan: &Plan, node: NodeId) -> Release {
+pub(super) fn first_release(plan: &NodeSeedPlan, node: NodeId) -> Release {
     if plan.scenario.upgrade && node.0 % 2 == 1 { Release::OLDEST } else { Release::NEWEST }
 }
 
 /// Returns once the cluster is finalized, which is at about the middle of the faults if they let it.
-pub(super) async fn run(world: Rc<World>) {
+pub(super) async fn run(world: Rc<NodeWorld>) {
     let (plan, release) = (&world.parts.plan, Release::NEWEST.0);
     let mut chance = Rng::of(plan.seed, "upgrade");
     let steps = plan.nodes.div_ceil(2) + 1;

@@ -8,25 +8,25 @@ use cluster::record::Fence;
 use cluster::sharing::{self, GroupId, is_shared};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
-use raft::machine::{Changed, Step};
-use raft::proposal::Verdict;
+use raft::machine::{AppliedChange, AppliedRaftEntry};
+use raft::proposal::ApplyVerdict;
 use tokio::sync::Notify;
 
-use super::placement::Placement;
-use super::stays::Stays;
+use super::placement::PlacementChecker;
+use super::stays::MigrationChecker;
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
 use crate::workloads::catalogue::allows_dead_letters;
-use crate::world::watch::Watch;
+use crate::world::watch::RecordChecker;
 
 /// Sees everything, decides nothing.
 #[derive(Default)]
-pub struct Witness {
-    groups: BTreeMap<GroupId, History>,
-    shards: BTreeMap<ShardId, Watch>,
-    pub(super) stays: Stays,
+pub struct AppliedEntryChecker {
+    groups: BTreeMap<GroupId, GroupHistory>,
+    shards: BTreeMap<ShardId, RecordChecker>,
+    pub(super) stays: MigrationChecker,
     /// The roster, as far as it is committed.
-    pub placement: Placement,
+    pub placement: PlacementChecker,
     /// The first thing that was wrong.
     pub violation: Option<Finding>,
     /// Notified at a violation, which ends the run.
@@ -36,9 +36,9 @@ pub struct Witness {
 }
 
 #[derive(Default)]
-struct History {
+struct GroupHistory {
     /// What the first replica found at each index.
-    seen: BTreeMap<u64, Seen>,
+    seen: BTreeMap<u64, ObservedEntries>,
     /// The last records, encoded.
     records: VecDeque<Bytes>,
 }
@@ -47,15 +47,15 @@ struct History {
 const RECORDS_MAX: usize = 32;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-struct Seen {
-    verdict: Verdict,
+struct ObservedEntries {
+    verdict: ApplyVerdict,
     fence: Fence,
     checksum: u32,
 }
 
-impl Witness {
+impl AppliedEntryChecker {
     /// A replica has applied something.
-    pub fn changed(&mut self, node: NodeId, changed: &Changed<'_>) {
+    pub fn changed(&mut self, node: NodeId, changed: &AppliedChange<'_>) {
         for step in changed.steps.unwrap_or_default() {
             self.applied += 1;
             if let Err(what) = self.step(node, changed.group, step) {
@@ -70,9 +70,9 @@ impl Witness {
         self.violated.notify_one();
     }
 
-    fn step(&mut self, node: NodeId, group: u32, step: &Step) -> Result<(), Finding> {
+    fn step(&mut self, node: NodeId, group: u32, step: &AppliedRaftEntry) -> Result<(), Finding> {
         let history = self.groups.entry(group).or_default();
-        let seen = Seen::of(step);
+        let seen = ObservedEntries::of(step);
         if let Some(first) = history.seen.get(&step.index) {
             return if *first == seen {
                 Ok(())
@@ -93,10 +93,14 @@ impl Witness {
     }
 
     /// A claim or a record has taken effect. The index of a claim is its activation.
-    pub(super) fn took_effect(&mut self, group: u32, step: &Step) -> Result<(), Finding> {
+    pub(super) fn took_effect(
+        &mut self,
+        group: u32,
+        step: &AppliedRaftEntry,
+    ) -> Result<(), Finding> {
         let Some(record) = &step.record else {
             // A leader claims a shard that has left its group, too.
-            if step.verdict == Verdict::Claimed
+            if step.verdict == ApplyVerdict::Claimed
                 && !is_shared(group)
                 && !self.placement.roster.homes.contains_key(&ShardId(group))
             {
@@ -146,7 +150,7 @@ impl Witness {
 
     /// How many replies are stored under names that contain a text.
     pub fn count_replies(&self, text: &[u8]) -> usize {
-        let rows = self.shards.values().flat_map(Watch::replies);
+        let rows = self.shards.values().flat_map(RecordChecker::replies);
         let rows = rows.filter(|row| row.windows(text.len()).any(|it| it == text));
         rows.collect::<BTreeSet<_>>().len()
     }
@@ -160,12 +164,12 @@ impl Witness {
 
     /// How many commands under names of nodes were executed.
     pub fn executed(&self) -> usize {
-        self.shards.values().map(Watch::executed).sum()
+        self.shards.values().map(RecordChecker::executed).sum()
     }
 }
 
-impl Seen {
-    fn of(step: &Step) -> Self {
+impl ObservedEntries {
+    fn of(step: &AppliedRaftEntry) -> Self {
         let record = step.record.as_ref();
         let fence = record.map_or_default(|it| it.fence);
         let checksum = record.map_or(0, |it| crc32c::crc32c(&it.encode()));

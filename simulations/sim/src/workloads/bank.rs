@@ -127,12 +127,12 @@ const MONEY: u64 = 1_000;
 
 /// Pays back and forth between vaults, the last of which is shut.
 #[derive(Debug)]
-pub struct Bank {
+pub struct BankWorkload {
     clients: usize,
     vaults: u64,
 }
 
-impl Bank {
+impl BankWorkload {
     /// Some clients, some vaults.
     pub fn new(chance: &mut Rng) -> Self {
         let clients = chance.within(1..=8).try_into().expect("a few");
@@ -140,7 +140,7 @@ impl Bank {
     }
 }
 
-impl Workload for Bank {
+impl Workload for BankWorkload {
     fn clients(&self) -> usize {
         self.clients
     }

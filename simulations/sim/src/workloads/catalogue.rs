@@ -11,13 +11,13 @@ use entity::service::registry as registry_of;
 use entity::setting::Settings;
 use workload::Workload;
 
-use super::Crew;
-use super::bank::{Bank, Vault};
-use super::counter::{Counter, Counting};
-use super::letters::{Correspondence, Listener, Listeners, Writer};
-use super::order::{Courier, Dispatching};
-use super::register::{Register, Registers};
-use super::wakes::{Alarm, Waking};
+use super::WorkloadDriver;
+use super::bank::{BankWorkload, Vault};
+use super::counter::{Counter, CounterWorkload};
+use super::letters::{DeadLetterWorkload, Listener, Listeners, Writer};
+use super::order::{Courier, OrderingWorkload};
+use super::register::{Register, RegisterWorkload};
+use super::wakes::{Alarm, AlarmWorkload};
 use crate::chance::{Odds, Rng};
 use crate::scenario::Scenario;
 
@@ -31,7 +31,7 @@ const LATER: Odds = Odds(100_000);
 
 /// What workloads have to know of their world.
 #[derive(Clone, Copy, Debug)]
-pub struct Shape {
+pub struct WorldShape {
     /// How many shards it has.
     pub shards: u32,
     /// Above how many followers posts are pulled.
@@ -64,7 +64,7 @@ pub fn draw(seed: u64, chance: &mut Rng, first: &[&'static str]) -> Vec<&'static
 /// # Panics
 ///
 /// When the number is outside of its range.
-pub fn registry(shape: &Shape) -> Registry {
+pub fn registry(shape: &WorldShape) -> Registry {
     let mut registry = registry_of(&actors::services());
     registry.add::<Counter>();
     registry.add::<Vault>();
@@ -87,7 +87,7 @@ pub fn allows_dead_letters(kind: u16) -> bool {
 /// Longer than clients are at work.
 const TIMEOUT_MINUTES: u64 = 10;
 
-fn settings(shape: &Shape) -> Settings {
+fn settings(shape: &WorldShape) -> Settings {
     let mut settings = Settings::default();
     let set = settings.set::<PullAboveFollowers>(shape.pull_above_followers);
     set.expect("the plan keeps to the range");
@@ -101,22 +101,27 @@ fn settings(shape: &Shape) -> Settings {
 }
 
 /// Workloads by their names.
-pub fn crews(seed: u64, names: &[&'static str], shape: &Shape, scenario: &Scenario) -> Vec<Crew> {
+pub fn crews(
+    seed: u64,
+    names: &[&'static str],
+    shape: &WorldShape,
+    scenario: &Scenario,
+) -> Vec<WorkloadDriver> {
     let crew = |name: &&'static str| {
         let mut chance = Rng::of(seed, &format!("shape of {name}"));
-        Crew::new(name, seed, workload(name, &mut chance, shape)).limited(scenario)
+        WorkloadDriver::new(name, seed, workload(name, &mut chance, shape)).limited(scenario)
     };
     names.iter().map(crew).collect()
 }
 
-fn workload(name: &str, chance: &mut Rng, shape: &Shape) -> Box<dyn Workload> {
+fn workload(name: &str, chance: &mut Rng, shape: &WorldShape) -> Box<dyn Workload> {
     match name {
-        "bank" => Box::new(Bank::new(chance)),
-        "counter" => Box::new(Counting::new(chance)),
-        "letters" => Box::new(Correspondence::new(chance, shape.shards)),
-        "order" => Box::new(Dispatching),
-        "register" => Box::new(Registers::new(chance)),
-        "wakes" => Box::new(Waking::new(chance)),
+        "bank" => Box::new(BankWorkload::new(chance)),
+        "counter" => Box::new(CounterWorkload::new(chance)),
+        "letters" => Box::new(DeadLetterWorkload::new(chance, shape.shards)),
+        "order" => Box::new(OrderingWorkload),
+        "register" => Box::new(RegisterWorkload::new(chance)),
+        "wakes" => Box::new(AlarmWorkload::new(chance)),
         _ => {
             let load = actors::workloads().into_iter().find(|it| it.name == name);
             (load.expect("workloads are drawn by their names").make)(chance, &settings(shape))

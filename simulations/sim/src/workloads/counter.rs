@@ -103,7 +103,7 @@ impl Answer<Total> for Counter {
 
 /// Adds to a few counters.
 #[derive(Debug)]
-pub struct Counting {
+pub struct CounterWorkload {
     clients: usize,
     counters: u64,
     operations: u64,
@@ -111,7 +111,7 @@ pub struct Counting {
     fates: BTreeMap<u64, BTreeMap<u64, (u64, Fate)>>,
 }
 
-impl Counting {
+impl CounterWorkload {
     /// Some clients, some counters.
     pub fn new(chance: &mut Rng) -> Self {
         Self {
@@ -124,7 +124,7 @@ impl Counting {
     }
 }
 
-impl Workload for Counting {
+impl Workload for CounterWorkload {
     fn clients(&self) -> usize {
         self.clients
     }

@@ -141,7 +141,7 @@ impl Answer<Recall> for Listener {
 
 /// Sends messages to listeners, some of which refuse them or panic.
 #[derive(Debug)]
-pub struct Correspondence {
+pub struct DeadLetterWorkload {
     clients: usize,
     shards: u32,
     listeners: u64,
@@ -151,7 +151,7 @@ pub struct Correspondence {
     told: BTreeMap<u64, (u64, u64, Fate)>,
 }
 
-impl Correspondence {
+impl DeadLetterWorkload {
     /// Some clients and some listeners, in a cluster of `shards` shards.
     pub fn new(chance: &mut Rng, shards: u32) -> Self {
         Self {
@@ -228,7 +228,7 @@ fn waiting_count(view: &mut View<'_>, listener: u64) -> Result<usize, String> {
     }
 }
 
-impl Workload for Correspondence {
+impl Workload for DeadLetterWorkload {
     fn clients(&self) -> usize {
         self.clients
     }

@@ -11,4 +11,4 @@ pub mod order;
 pub mod register;
 pub mod wakes;
 
-pub use simulator::crew::Crew;
+pub use simulator::crew::WorkloadDriver;

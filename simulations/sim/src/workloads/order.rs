@@ -121,9 +121,9 @@ impl Answer<Review> for Courier {
 
 /// Has couriers send.
 #[derive(Debug)]
-pub struct Dispatching;
+pub struct OrderingWorkload;
 
-impl Workload for Dispatching {
+impl Workload for OrderingWorkload {
     fn clients(&self) -> usize {
         4
     }

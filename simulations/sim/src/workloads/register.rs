@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use entity::{Answer, Context, Entity, Handle, Never, contract, data, refusals};
-use workload::oracles::history::{History, Observed, Place};
+use workload::oracles::history::{History, Observed, OperationIndex};
 use workload::oracles::linear::{self, OPERATIONS_MAX};
-use workload::oracles::register::{Asked, Register as Model, Said};
+use workload::oracles::register::{Register as Model, RegisterReply, RegisterRequest};
 use workload::{Call, Done, PendingOperations, Under, View, Workload, Wrong};
 
 use crate::chance::{Odds, Rng};
@@ -87,32 +87,32 @@ impl Answer<Look> for Register {
 
 /// Reads, writes and swaps a few registers. No value is written twice.
 #[derive(Debug)]
-pub struct Registers {
+pub struct RegisterWorkload {
     clients: usize,
     /// Number of clients that only read: a client that waits for a write learns nothing meanwhile.
     readers: usize,
     values: u64,
-    known: BTreeMap<u64, Known>,
-    pending: PendingOperations<Operation>,
+    known: BTreeMap<u64, RegisterHistory>,
+    pending: PendingOperations<RegisterCall>,
 }
 
 /// What a client does.
 #[derive(Clone, Copy, Debug)]
-struct Operation {
+struct RegisterCall {
     register: u64,
-    asked: Asked,
-    place: Place,
+    asked: RegisterRequest,
+    place: OperationIndex,
 }
 
 /// What is known of a register.
 #[derive(Debug, Default)]
-struct Known {
+struct RegisterHistory {
     history: History<Model>,
     /// The value in the latest answer.
     value: u64,
 }
 
-impl Registers {
+impl RegisterWorkload {
     /// Some clients, few registers.
     pub fn new(chance: &mut Rng) -> Self {
         let registers = chance.within(1..=4);
@@ -121,43 +121,47 @@ impl Registers {
             clients,
             readers: chance.index(clients),
             values: 0,
-            known: (0..registers).map(|it| (it, Known::default())).collect(),
+            known: (0..registers).map(|it| (it, RegisterHistory::default())).collect(),
             pending: PendingOperations::default(),
         }
     }
 
     /// What is asked next of a register. Swaps are of the value that was seen last: half of them come
     /// too late where others write as well.
-    fn ask(&mut self, client: usize, seen: u64, chance: &mut Rng) -> Asked {
+    fn ask(&mut self, client: usize, seen: u64, chance: &mut Rng) -> RegisterRequest {
         if client < self.readers || chance.hits(Odds(300_000)) {
-            return Asked::Read;
+            return RegisterRequest::Read;
         }
         self.values += 1;
         let value = self.values;
-        if chance.flips() { Asked::Write(value) } else { Asked::Swap { from: seen, to: value } }
+        if chance.flips() {
+            RegisterRequest::Write(value)
+        } else {
+            RegisterRequest::Swap { from: seen, to: value }
+        }
     }
 }
 
 /// A call as the entity understands it.
-fn call(register: u64, asked: Asked) -> Call {
+fn call(register: u64, asked: RegisterRequest) -> Call {
     match asked {
-        Asked::Read => Call::query(&register, &Look {}),
-        Asked::Write(value) => Call::command(&register, &Write { value }),
-        Asked::Swap { from, to } => Call::command(&register, &Swap { from, to }),
+        RegisterRequest::Read => Call::query(&register, &Look {}),
+        RegisterRequest::Write(value) => Call::command(&register, &Write { value }),
+        RegisterRequest::Swap { from, to } => Call::command(&register, &Swap { from, to }),
     }
 }
 
 /// What an answer says, and the value that the register then has.
-fn said(asked: Asked, done: &Done) -> Option<(Said, u64)> {
+fn said(asked: RegisterRequest, done: &Done) -> Option<(RegisterReply, u64)> {
     match asked {
-        Asked::Read => done.reply().map(|value| (Said::Value(value), value)),
-        Asked::Write(value) | Asked::Swap { to: value, .. } => {
-            done.reply().map(|()| (Said::Done, value))
+        RegisterRequest::Read => done.reply().map(|value| (RegisterReply::Value(value), value)),
+        RegisterRequest::Write(value) | RegisterRequest::Swap { to: value, .. } => {
+            done.reply().map(|()| (RegisterReply::Done, value))
         }
     }
 }
 
-impl Workload for Registers {
+impl Workload for RegisterWorkload {
     fn clients(&self) -> usize {
         self.clients
     }
@@ -171,12 +175,12 @@ impl Workload for Registers {
         }
         let asked = self.ask(client, known.value, chance);
         let place = self.known.get_mut(&register)?.history.begin(client, asked);
-        self.pending.begin(client, Operation { register, asked, place });
+        self.pending.begin(client, RegisterCall { register, asked, place });
         Some(call(register, asked))
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let Operation { register, asked, place } = self.pending.end(client);
+        let RegisterCall { register, asked, place } = self.pending.end(client);
         let known = self.known.entry(register).or_default();
         if let Some((said, value)) = said(asked, done) {
             known.history.end(place, Observed::Reply(said));
@@ -188,10 +192,10 @@ impl Workload for Registers {
     }
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
-        for (register, Known { history, .. }) in &mut self.known {
-            let place = history.begin(self.clients, Asked::Read);
+        for (register, RegisterHistory { history, .. }) in &mut self.known {
+            let place = history.begin(self.clients, RegisterRequest::Read);
             let value = view.ask(register, &Look {}).under(register)?;
-            history.end(place, Observed::Reply(Said::Value(value)));
+            history.end(place, Observed::Reply(RegisterReply::Value(value)));
             let checked = linear::check(&0, history);
             checked.map_err(|fault| format!("register {register}: {fault}")).under(register)?;
         }

@@ -113,7 +113,7 @@ impl Answer<Rung> for Alarm {
 
 /// Sets alarms.
 #[derive(Debug)]
-pub struct Waking {
+pub struct AlarmWorkload {
     clients: usize,
     alarms: u64,
     /// Longest time to an alarm, in milliseconds.
@@ -123,7 +123,7 @@ pub struct Waking {
     set: BTreeMap<u64, Vec<(Set, Fate)>>,
 }
 
-impl Waking {
+impl AlarmWorkload {
     /// Some clients, some alarms, soon or late.
     pub fn new(chance: &mut Rng) -> Self {
         Self {
@@ -137,7 +137,7 @@ impl Waking {
     }
 }
 
-impl Workload for Waking {
+impl Workload for AlarmWorkload {
     fn clients(&self) -> usize {
         self.clients
     }

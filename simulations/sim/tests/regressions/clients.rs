@@ -13,10 +13,10 @@ use probe::Mutant;
 use runtime::client::REQUEST_DEADLINE;
 use serde_json::{Value, json};
 use simulations::chance::Rng;
-use simulations::nodes::sockets::deed::Outcome;
-use simulations::nodes::sockets::door::Door;
+use simulations::nodes::sockets::deed::ActionOutcome;
+use simulations::nodes::sockets::door::SimulatedGateway;
 use simulations::nodes::sockets::http;
-use simulations::nodes::sockets::pipe::{Fate, Nature, Pipe};
+use simulations::nodes::sockets::pipe::{PipeBehavior, PipeFailure, SimulatedPipe};
 use simulations::workloads::counter::{Total, Totals};
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
@@ -96,12 +96,16 @@ fn answers_cached_during_an_earlier_subscription_are_not_served() {
 }
 
 /// Opens a gateway on a node, and connects to it.
-fn connect(cluster: &Cluster, node: NodeId, realtime: Centrifugo) -> (Door, Pipe) {
+fn connect(
+    cluster: &Cluster,
+    node: NodeId,
+    realtime: Centrifugo,
+) -> (SimulatedGateway, SimulatedPipe) {
     let node = cluster.node(node);
-    let door = Door::open(&node.context, &node.client, &node.clock, realtime);
-    let nature = Nature {
+    let door = SimulatedGateway::open(&node.context, &node.client, &node.clock, realtime);
+    let nature = PipeBehavior {
         bytes_max: (u64::MAX, u64::MAX),
-        fate: Fate::Closed,
+        fate: PipeFailure::Closed,
         delay_micros: 1_000,
         window: 1 << 16,
         is_silent: (false, false),
@@ -112,8 +116,8 @@ fn connect(cluster: &Cluster, node: NodeId, realtime: Centrifugo) -> (Door, Pipe
 
 /// An anonymous WebSocket client of the second replica. A token that cannot be verified would disconnect it too.
 struct Socket {
-    stream: WebSocketStream<Pipe>,
-    _door: Door,
+    stream: WebSocketStream<SimulatedPipe>,
+    _door: SimulatedGateway,
 }
 
 impl Socket {
@@ -225,10 +229,10 @@ fn an_isolated_node_disconnects_its_clients_while_its_last_move_is_under_way() {
 
 /// Orders a user's clients to disconnect, and returns the code of the error, if there is one.
 async fn disconnect(cluster: &Cluster, through: NodeId) -> Option<u64> {
-    let key = Door::operator_token().text().to_owned();
+    let key = SimulatedGateway::operator_token().text().to_owned();
     let (_door, pipe) = connect(cluster, through, Centrifugo::read(&Config::default()).unwrap());
     let order = ("POST", format!("/api/disconnect?api_key={key}"), Some(json!({ "user": "ann" })));
-    let Outcome::Done(reply) = http::request(pipe, order, "", "order").await else {
+    let ActionOutcome::Done(reply) = http::request(pipe, order, "", "order").await else {
         panic!("the server API answers with 200");
     };
     reply["error"]["code"].as_u64()

@@ -1,13 +1,13 @@
 //! Scripts for migrations of a shard between Raft groups, and for quorum reads.
 
 use cluster::backup::Position;
-use cluster::meta::homes::{Home, Migrate, MigrationStep};
+use cluster::meta::homes::{Migrate, MigrationStep, ShardGroupPlacement};
 use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::Caller;
 use futures::FutureExt;
-use probe::{Mutant, Point, Setting};
+use probe::{Mutant, Point, ProbeConfig};
 use runtime::changes::ChangeFeed;
 use runtime::meta;
 use simulations::workloads::counter::{Total, Totals};
@@ -17,7 +17,7 @@ use workload::Call;
 use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request, run, throughout, until};
 
 impl Cluster {
-    fn home(&self, node: NodeId) -> Home {
+    fn home(&self, node: NodeId) -> ShardGroupPlacement {
         self.router(node).roster().home(SHARD)
     }
 
@@ -184,7 +184,7 @@ fn a_lagging_replica_answers_no_strong_read() {
     assert_kills(Mutant::LogEndUnawaited, 3, async |cluster| {
         let [leader, node, _] = cluster.replicas;
         let points = [(Point::PlacementSkipped, 1), (Point::SingleShardReadLocally, 1)].into();
-        let _in_force = Setting { points, ..Setting::default() }.enforce();
+        let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
         probe::setting::stir(true);
         assert_eq!(cluster.write(leader).await, 2);
         assert_eq!(

@@ -2,7 +2,7 @@
 
 use cluster::transport::NodeId;
 use entity::Caller;
-use probe::{Mutant, Point, Setting};
+use probe::{Mutant, Point, ProbeConfig};
 use runtime::reads::{Consistency, Reads, SessionStamp};
 use simulations::workloads::counter::{Total, Totals};
 use tokio::time::sleep;
@@ -54,7 +54,7 @@ fn a_crash_after_a_purge_loses_no_rows() {
         }
         let last = cluster.group(cluster.replicas[0], SHARD).unwrap().status().last;
         let points = [(Point::PlacementSkipped, 1), (Point::LogForgotten, 1)].into();
-        let _in_force = Setting { points, ..Setting::default() }.enforce();
+        let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
         probe::setting::stir(true);
         let is_purged = |node| cluster.group(node, SHARD).unwrap().status().purged >= last - 1;
         until("the logs are purged", &|| cluster.replicas.into_iter().all(is_purged)).await;

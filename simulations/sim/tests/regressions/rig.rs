@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::executor::Knobs;
+use cluster::executor::ExecutorLimits;
 use cluster::meta::api::{Assign, BeginLife, Found, Join};
 use cluster::meta::{Member, NodeRecord};
 use cluster::request::Answer;
@@ -18,21 +18,21 @@ use entity::registry::Outcome;
 use entity::{Caller, Release};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use probe::{Mutant, Point, Setting};
+use probe::{Mutant, Point, ProbeConfig};
 use raft::group::Group;
 use raft::peers::{Peers, Topic};
 use raft::timing::Timing;
 use runtime::meta;
 use runtime::node::Node;
 use runtime::router::Router;
-use simulations::case::Look;
-use simulations::nodes::cluster::World;
-use simulations::nodes::machine::{Machine, Running};
-use simulations::nodes::net::Socket;
-use simulations::nodes::plan::Plan;
+use simulations::case::ObservationOptions;
+use simulations::nodes::cluster::NodeWorld;
+use simulations::nodes::machine::{SimulatedMachine, SimulatedNode};
+use simulations::nodes::net::SimulatedSocket;
+use simulations::nodes::plan::NodeSeedPlan;
 use simulations::scenario::Scenario;
 use simulations::workloads::counter::Add;
-use tasks::{Drift, NodeContext, Shared};
+use tasks::{ClockDrift, NodeContext, Shared};
 use tokio::runtime::{Builder, RngSeed};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Instant, sleep};
@@ -56,8 +56,8 @@ pub(super) struct Cluster {
     pub(super) replicas: [NodeId; 3],
     /// The other nodes.
     pub(super) spares: Vec<NodeId>,
-    world: Rc<World>,
-    machines: BTreeMap<NodeId, Machine>,
+    world: Rc<NodeWorld>,
+    machines: BTreeMap<NodeId, SimulatedMachine>,
     links: Rc<RefCell<Links>>,
     failures: Arc<Shared<Vec<String>>>,
 }
@@ -90,7 +90,7 @@ pub(super) fn run_at<'a>(
     script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>,
 ) {
     let points = BTreeMap::from([(Point::PlacementSkipped, 1)]);
-    let _in_force = Setting { points, ..Setting::default() }.enforce();
+    let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
     probe::setting::stir(true);
     let mut builder = Builder::new_current_thread();
     builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&SEED.to_le_bytes()));
@@ -111,22 +111,25 @@ impl Cluster {
     fn new(nodes: u32) -> Self {
         let none = Some(BTreeSet::new());
         let scenario = Scenario { workloads: none.clone(), faults: none, ..Scenario::default() };
-        let plan = Plan {
+        let plan = NodeSeedPlan {
             nodes,
             copies: 3,
-            knobs: Knobs::default(),
+            knobs: ExecutorLimits::default(),
             // A replica that catches up passes through every state.
             timing: Timing { append_entries: 1, ..Timing::default() },
             segment_bytes: 100_000,
             log_bytes_max: u64::MAX,
-            ..Plan::of(SEED, &scenario)
+            ..NodeSeedPlan::of(SEED, &scenario)
         };
-        let (mut world, links) = (World::new(plan, Look::default()), Rc::default());
+        let (mut world, links) =
+            (NodeWorld::new(plan, ObservationOptions::default()), Rc::default());
         let registry = &mut Rc::get_mut(&mut world).unwrap().parts.registry;
         Arc::get_mut(registry).unwrap().add::<super::journals::Book>();
         spawn_local(deliver(Rc::clone(&world), Rc::clone(&links)));
-        let machines =
-            (1..=nodes).map(NodeId).map(|it| (it, Machine::new(&world.parts, it))).collect();
+        let machines = (1..=nodes)
+            .map(NodeId)
+            .map(|it| (it, SimulatedMachine::new(&world.parts, it)))
+            .collect();
         let (replicas, spares) = ([NodeId(0); 3], Vec::new());
         Self { replicas, spares, world, machines, links, failures: Arc::default() }
     }
@@ -169,11 +172,11 @@ impl Cluster {
         self.router(NodeId(1)).roster().members(shard).iter().map(|it| NodeId(it.node)).collect()
     }
 
-    pub(super) fn machine(&mut self, node: NodeId) -> &mut Machine {
+    pub(super) fn machine(&mut self, node: NodeId) -> &mut SimulatedMachine {
         self.machines.get_mut(&node).unwrap()
     }
 
-    pub(super) fn node(&self, node: NodeId) -> &Running {
+    pub(super) fn node(&self, node: NodeId) -> &SimulatedNode {
         self.machines[&node].running.as_ref().unwrap()
     }
 
@@ -221,7 +224,7 @@ impl Cluster {
         self.machines.remove(&old);
         let new =
             meta::once(self.router(through), "join", &Join { node }).boxed_local().await.unwrap();
-        self.machines.insert(new, Machine::new(&self.world.parts, new));
+        self.machines.insert(new, SimulatedMachine::new(&self.world.parts, new));
         self.start(new).await;
         new
     }
@@ -305,9 +308,11 @@ impl Cluster {
 }
 
 /// Hands the messages of the network to their nodes, except those that are blocked.
-async fn deliver(world: Rc<World>, links: Rc<RefCell<Links>>) {
-    let socket = Socket { me: NodeId(0), net: world.parts.net.clone(), is_on: Arc::default() };
-    let decoder = Peers::new(NodeId(0), NodeContext::new(0, Drift::default()), Arc::new(socket));
+async fn deliver(world: Rc<NodeWorld>, links: Rc<RefCell<Links>>) {
+    let socket =
+        SimulatedSocket { me: NodeId(0), net: world.parts.net.clone(), is_on: Arc::default() };
+    let decoder =
+        Peers::new(NodeId(0), NodeContext::new(0, ClockDrift::default()), Arc::new(socket));
     let arrive = |from, to, message: &Bytes| {
         let request = decoder.receive(from, message.clone()).filter(|it| it.topic == Topic::Raft);
         let address = request.and_then(|mut it| raft::address(&mut it.body));

@@ -6,10 +6,10 @@ use std::time::Duration;
 use actors::crawls::api::{CrawlId, HostName, Revisit};
 use actors::objects::api::{AppendPart, BeginUpload, TakeOver};
 use actors::posts::api::FOLLOWERS_INLINE_MAX;
-use cluster::executor::{Executor, Input, Knobs, Output, Setup};
-use cluster::memory::{MemoryShard, Reads};
+use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
+use cluster::memory::{MemoryShard, ReadBehavior};
 use cluster::request::{Answer, Request, Trace, Verb};
-use cluster::sender::Sender;
+use cluster::sender::CommandIdAllocator;
 use cluster::slots::Directory;
 use entity::registry::Outcome;
 use entity::service::registry;
@@ -19,20 +19,20 @@ use probe::{Mutant, assert_kills};
 use simulations::chance::Rng;
 use simulations::golden::file::perform;
 use simulations::world::cluster::BEGINNING;
-use simulations::world::shard::Shard;
+use simulations::world::shard::SimulatedShard;
 use workload::{Asked, Call, Done, View, Workload};
 
 use super::rig::SHARD;
 
-fn setup() -> Setup {
-    Setup {
+fn setup() -> ExecutorSetup {
+    ExecutorSetup {
         shard: SHARD,
         incarnation: 1,
         registry: Arc::new(registry(&actors::services())),
         directory: Arc::new(Directory::even(1)),
         release: Release::NEWEST,
         chance: 0,
-        knobs: Knobs::default(),
+        knobs: ExecutorLimits::default(),
     }
 }
 
@@ -40,7 +40,7 @@ fn setup() -> Setup {
 struct ColdShard {
     memory: MemoryShard,
     executor: Executor,
-    sender: Sender,
+    sender: CommandIdAllocator,
     now: Time,
 }
 
@@ -51,9 +51,9 @@ impl ColdShard {
             executor.step(&mut memory.seat(0), BEGINNING);
         }
         assert!(executor.is_serving());
-        memory.reads = Reads::Cold;
+        memory.reads = ReadBehavior::Cold;
         memory.delay_fetches(1);
-        Self { memory, executor, sender: Sender::new(1), now: BEGINNING }
+        Self { memory, executor, sender: CommandIdAllocator::new(1), now: BEGINNING }
     }
 
     fn call(&mut self, call: Call) -> Done {
@@ -70,13 +70,13 @@ impl Asked for ColdShard {
         let id = is_command.then(|| self.sender.name(SHARD, self.now).unwrap().1);
         let verb = id.map_or(Verb::Query, Verb::Command);
         let request = Request { to, caller, verb, tag, body, trace: Trace::default() };
-        self.executor.input(Input::Request { ticket: self.now.0, request });
+        self.executor.input(ExecutorInput::Request { ticket: self.now.0, request });
         for _ in 0..200 {
             self.now = self.now + Duration::from_millis(1);
             self.memory.advance();
             self.executor.step(&mut self.memory.seat(0), self.now);
             while let Some(output) = self.executor.output() {
-                if let Output::Answer { answer, .. } = output {
+                if let ExecutorOutput::Answer { answer, .. } = output {
                     return match answer {
                         Answer::Outcome(outcome) => Ok(outcome),
                         Answer::Failure(failure) => Err(failure.to_string()),
@@ -148,7 +148,7 @@ fn the_objects_workload_counts_a_part_for_its_own_upload() {
 
 #[test]
 fn a_simulated_shard_has_no_leader_while_only_a_deposed_executor_runs() {
-    let mut shard = Shard::new(0, 0);
+    let mut shard = SimulatedShard::new(0, 0);
     let [deposed, newest] = [(); 2].map(|()| shard.begin(setup(), 0));
     assert!(shard.is_led(BEGINNING));
     shard.crash(newest);

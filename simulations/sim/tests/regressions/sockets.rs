@@ -2,13 +2,13 @@
 
 use actors::accounts::token::Token;
 use futures::{SinkExt, StreamExt};
-use probe::{Mutant, Point, Setting};
+use probe::{Mutant, Point, ProbeConfig};
 use serde_json::{Value, json};
 use simulations::chance::Rng;
-use simulations::nodes::sockets::deed::{Deed, Outcome};
-use simulations::nodes::sockets::door::Door;
+use simulations::nodes::sockets::deed::{ActionOutcome, ClientAction};
+use simulations::nodes::sockets::door::SimulatedGateway;
 use simulations::nodes::sockets::http::request;
-use simulations::nodes::sockets::pipe::{Nature, Pipe};
+use simulations::nodes::sockets::pipe::{PipeBehavior, SimulatedPipe};
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
@@ -20,7 +20,8 @@ fn a_connection_is_closed_soon_after_its_session_has_ended() {
     assert_kills(Mutant::RevocationLate, 3, async |cluster| {
         let mut user = User::connect(&cluster).await;
         let token: Token = user.token.parse().unwrap();
-        perform(&user.door, &user.token, "out", Deed::LogOut { session: token.session }).await;
+        perform(&user.door, &user.token, "out", ClientAction::LogOut { session: token.session })
+            .await;
         let next = timeout(10 * SECOND, user.socket.next()).await;
         assert!(matches!(next, Ok(Some(Ok(Message::Close(_))))), "{next:?}");
     });
@@ -31,7 +32,7 @@ fn items_from_before_and_during_a_recovery_arrive_once() {
     for mutant in [Mutant::RecoveryDoubled, Mutant::RecoverySkipped] {
         assert_kills(mutant, 3, async |cluster| {
             let points = [(Point::PlacementSkipped, 1), (Point::PastLate, 1)].into();
-            let _in_force = Setting { points, ..Setting::default() }.enforce();
+            let _in_force = ProbeConfig { points, ..ProbeConfig::default() }.enforce();
             probe::setting::stir(true);
             let mut user = User::connect(&cluster).await;
             user.publish("first").await;
@@ -54,19 +55,24 @@ fn items_from_before_and_during_a_recovery_arrive_once() {
 
 /// An account with a connection to the leader's gateway.
 struct User {
-    door: Door,
+    door: SimulatedGateway,
     id: String,
     token: String,
-    socket: WebSocketStream<Pipe>,
+    socket: WebSocketStream<SimulatedPipe>,
 }
 
 impl User {
     async fn connect(cluster: &Cluster) -> Self {
         let node = cluster.node(cluster.replicas[0]);
-        let door =
-            Door::open(&node.context, &node.client, &node.clock, centrifugo::Centrifugo::default());
+        let door = SimulatedGateway::open(
+            &node.context,
+            &node.client,
+            &node.clock,
+            centrifugo::Centrifugo::default(),
+        );
         let account =
-            perform(&door, "", "register", Deed::Register { handle: "ann".to_owned() }).await;
+            perform(&door, "", "register", ClientAction::Register { handle: "ann".to_owned() })
+                .await;
         let [id, token] = ["user", "token"].map(|it| account[it].as_str().unwrap().to_owned());
         let (socket, _) =
             client_async("ws://roost/connection/websocket", pipe(&door)).await.unwrap();
@@ -77,7 +83,8 @@ impl User {
     }
 
     async fn publish(&self, body: &str) {
-        perform(&self.door, &self.token, body, Deed::Publish { body: body.to_owned() }).await;
+        perform(&self.door, &self.token, body, ClientAction::Publish { body: body.to_owned() })
+            .await;
     }
 
     async fn send(&mut self, command: Value) {
@@ -94,12 +101,12 @@ impl User {
     }
 }
 
-async fn perform(door: &Door, token: &str, key: &str, deed: Deed) -> Value {
+async fn perform(door: &SimulatedGateway, token: &str, key: &str, deed: ClientAction) -> Value {
     let outcome = request(pipe(door), deed.http(), token, key).await;
-    let Outcome::Done(reply) = outcome else { panic!("{deed:?}: {outcome:?}") };
+    let ActionOutcome::Done(reply) = outcome else { panic!("{deed:?}: {outcome:?}") };
     reply
 }
 
-fn pipe(door: &Door) -> Pipe {
-    door.connect(&Nature::calm(), &mut Rng::of(0, "pipe")).unwrap()
+fn pipe(door: &SimulatedGateway) -> SimulatedPipe {
+    door.connect(&PipeBehavior::calm(), &mut Rng::of(0, "pipe")).unwrap()
 }

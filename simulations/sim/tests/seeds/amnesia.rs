@@ -1,15 +1,16 @@
 //! Workloads against entities that reply as usual and store nothing: each workload has to notice.
 
 use bytes::Bytes;
-use entity::registry::{Outcome, Ran, Registry};
-use entity::transaction::{Effects, Range, Read, Scope, State};
+use entity::registry::{HandlerResult, Outcome, Registry};
+use entity::transaction::{Effects, Range, Read, RowSource, TransactionScope};
 use entity::{Release, Time};
 use simulations::scenario::Scenario;
-use simulations::workloads::Crew;
-use simulations::workloads::catalogue::{self, Shape};
+use simulations::workloads::WorkloadDriver;
+use simulations::workloads::catalogue::{self, WorldShape};
 use workload::{Asked, Call, Done, View, Wrong};
 
-const SHAPE: Shape = Shape { shards: 2, pull_above_followers: 256, has_public_feed: false };
+const SHAPE: WorldShape =
+    WorldShape { shards: 2, pull_above_followers: 256, has_public_feed: false };
 
 const SEEDS: u64 = 10;
 const CALLS: usize = 100;
@@ -20,7 +21,7 @@ struct Amnesia {
     now: Time,
 }
 
-impl State for Amnesia {
+impl RowSource for Amnesia {
     fn get(&self, _: &[u8]) -> Read<Option<Bytes>> {
         Read::Ready(None)
     }
@@ -35,7 +36,7 @@ impl Asked for Amnesia {
         self.now.0 += 100;
         let family = self.registry.kind(call.to.kind).expect("the kind is registered");
         let live = (family.load)(None).expect("there is nothing to decode");
-        let scope = Scope {
+        let scope = TransactionScope {
             key: &call.to.key,
             durability: family.durability(&call.to.key),
             caller: &call.caller,
@@ -56,7 +57,9 @@ impl Asked for Amnesia {
         } else {
             live.ask(&scope, call.tag, &call.body)
         };
-        let Ran::Done { outcome, .. } = ran else { panic!("{} fails on {call}", family.name) };
+        let HandlerResult::Done { outcome, .. } = ran else {
+            panic!("{} fails on {call}", family.name)
+        };
         Ok(outcome)
     }
 
@@ -69,7 +72,7 @@ impl Asked for Amnesia {
     }
 }
 
-fn run(mut crew: Crew, world: &mut Amnesia) -> Result<(), Wrong> {
+fn run(mut crew: WorkloadDriver, world: &mut Amnesia) -> Result<(), Wrong> {
     // These calls count as acknowledged.
     crew.ground();
     for client in (0..crew.clients).cycle().take(CALLS) {

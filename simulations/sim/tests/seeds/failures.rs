@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use probe::Mutant;
-use simulations::case::{Case, Realm};
+use simulations::case::{SeedCase, WorldKind};
 use simulations::scenario::Scenario;
 use testkit::by_day_or_night;
 
@@ -71,9 +71,12 @@ fn a_replay_ends_where_it_is_told_to() {
 
 #[test]
 fn the_line_that_is_printed_repeats_it() {
-    let case = Case { mutant: Some(Mutant::EnvelopesUnstored), ..Case::new(Realm::Executors, 0) };
+    let case = SeedCase {
+        mutant: Some(Mutant::EnvelopesUnstored),
+        ..SeedCase::new(WorldKind::Executors, 0)
+    };
     let scenario = Scenario { lasting: Some(60_000), ..Scenario::default() };
-    for case in [case.clone(), Case { scenario, ..case }] {
+    for case in [case.clone(), SeedCase { scenario, ..case }] {
         let line = case.repeat(env!("CARGO_TARGET_TMPDIR"));
         let words = line.strip_prefix("cargo sim replay ").unwrap().split(' ');
         let words: Vec<_> = words.filter(|it| *it != "--trace").map(str::to_owned).collect();

@@ -6,13 +6,13 @@ use simulations::chance::{Odds, Rng};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use testkit::by_day_or_night;
 use workload::oracles::history::{History, Observed};
-use workload::oracles::linear::{self, CONCURRENT_MAX, Fault, OPERATIONS_MAX};
-use workload::oracles::register::{Asked, Register, Said};
+use workload::oracles::linear::{self, CONCURRENT_MAX, LinearizabilityError, OPERATIONS_MAX};
+use workload::oracles::register::{Register, RegisterReply, RegisterRequest};
 
 /// What somebody does, or is told. A thread that is told nothing does nothing any more.
 #[derive(Clone, Copy, Debug)]
 enum Event {
-    Begin(usize, Asked),
+    Begin(usize, RegisterRequest),
     End(usize, Return),
 }
 
@@ -28,14 +28,14 @@ enum Return {
 struct Theirs(u64);
 
 impl SequentialSpec for Theirs {
-    type Op = Asked;
+    type Op = RegisterRequest;
     type Ret = Return;
 
-    fn invoke(&mut self, asked: &Asked) -> Return {
+    fn invoke(&mut self, asked: &RegisterRequest) -> Return {
         match *asked {
-            Asked::Read => Return::Value(self.0),
-            Asked::Swap { from, .. } if self.0 != from => Return::Refused,
-            Asked::Write(value) | Asked::Swap { to: value, .. } => {
+            RegisterRequest::Read => Return::Value(self.0),
+            RegisterRequest::Swap { from, .. } if self.0 != from => Return::Refused,
+            RegisterRequest::Write(value) | RegisterRequest::Swap { to: value, .. } => {
                 self.0 = value;
                 Return::Done
             }
@@ -46,17 +46,17 @@ impl SequentialSpec for Theirs {
 /// What a thread of [`valid`] does.
 enum Doing {
     Nothing,
-    Asked(Asked),
+    Asked(RegisterRequest),
     Did(Return),
     /// Nobody tells it anything any more; its operation may still be done.
-    Left(Option<Asked>),
+    Left(Option<RegisterRequest>),
 }
 
-fn asked(chance: &mut Rng) -> Asked {
+fn asked(chance: &mut Rng) -> RegisterRequest {
     match chance.below(3) {
-        0 => Asked::Read,
-        1 => Asked::Write(chance.below(3)),
-        _ => Asked::Swap { from: chance.below(3), to: chance.below(3) },
+        0 => RegisterRequest::Read,
+        1 => RegisterRequest::Write(chance.below(3)),
+        _ => RegisterRequest::Swap { from: chance.below(3), to: chance.below(3) },
     }
 }
 
@@ -124,8 +124,8 @@ fn history(events: &[Event]) -> History<Register> {
             }
             Event::End(thread, told) => {
                 let told = match told {
-                    Return::Value(value) => Observed::Reply(Said::Value(value)),
-                    Return::Done => Observed::Reply(Said::Done),
+                    Return::Value(value) => Observed::Reply(RegisterReply::Value(value)),
+                    Return::Done => Observed::Reply(RegisterReply::Done),
                     Return::Refused => Observed::Refusal,
                 };
                 history.end(places[thread].unwrap(), told);
@@ -163,8 +163,10 @@ fn both_checkers_agree_on_random_histories() {
         let history = history(&events);
         let ours = match linear::check(&0, &history) {
             Ok(()) => true,
-            Err(Fault::Unordered(_)) => false,
-            Err(fault @ (Fault::TooLarge | Fault::Undecided)) => panic!("{number}: {fault}"),
+            Err(LinearizabilityError::Unordered(_)) => false,
+            Err(fault @ (LinearizabilityError::TooLarge | LinearizabilityError::Undecided)) => {
+                panic!("{number}: {fault}")
+            }
         };
         assert_eq!(ours, theirs(&events), "history {number}: {events:#?}");
         assert!(ours || mutations > 0, "history {number} is in order: {events:#?}");
@@ -192,8 +194,10 @@ fn large_histories_are_decided() {
         }
         match linear::check(&0, &history(&events)) {
             Ok(()) => {}
-            Err(Fault::Unordered(_)) => unordered += 1,
-            Err(fault @ (Fault::TooLarge | Fault::Undecided)) => panic!("{number}: {fault}"),
+            Err(LinearizabilityError::Unordered(_)) => unordered += 1,
+            Err(fault @ (LinearizabilityError::TooLarge | LinearizabilityError::Undecided)) => {
+                panic!("{number}: {fault}")
+            }
         }
     }
     assert!(unordered > 0, "{unordered}");

@@ -7,9 +7,9 @@ use std::path::Path;
 use std::process::Command;
 
 use probe::Mutant;
-use simulations::case::Realm;
+use simulations::case::WorldKind;
 use simulations::mutants::spec::{self, FOLDER};
-use simulations::mutants::trial::Trial;
+use simulations::mutants::trial::MutantTrial;
 use simulations::world::sabotage::Sabotage;
 
 use crate::parts::{Part, test_in_parts};
@@ -20,18 +20,18 @@ test_in_parts!(most_seeds_of_executors_kill);
 test_in_parts!(most_seeds_of_nodes_kill);
 
 fn most_seeds_of_executors_kill(part: Part) {
-    most_seeds_kill(Realm::Executors, part);
+    most_seeds_kill(WorldKind::Executors, part);
 }
 
 fn most_seeds_of_nodes_kill(part: Part) {
-    most_seeds_kill(Realm::Nodes, part);
+    most_seeds_kill(WorldKind::Nodes, part);
 }
 
-fn most_seeds_kill(realm: Realm, part: Part) {
+fn most_seeds_kill(realm: WorldKind, part: Part) {
     let specs = spec::read(FOLDER, &[]).unwrap().into_iter().filter(|it| it.script.is_none());
     let simulations = specs.map(|it| (it.name, it.simulation.unwrap()));
     for (name, simulation) in part.of(simulations.filter(|it| it.1.case.realm == realm)) {
-        let trial = Trial::vote(&simulation);
+        let trial = MutantTrial::vote(&simulation);
         assert!(trial.is_killed(), "{name}: {trial}\n  repeat: cargo sim mutants --only {name}");
     }
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use cluster::executor::Knobs;
-use simulations::case::{Case, Look, Realm};
-use simulations::nodes::plan::{Plan, SOCKETS};
+use cluster::executor::ExecutorLimits;
+use simulations::case::{ObservationOptions, SeedCase, WorldKind};
+use simulations::nodes::plan::{NodeSeedPlan, SOCKETS};
 use simulations::nodes::run::run;
 use simulations::scenario::Scenario;
 use simulations::workloads::catalogue::FIRST;
@@ -49,8 +49,8 @@ fn nothing_is_wrong_in_some_seeds() {
     let (mut count, mut kills, mut faults, mut unknown) = (0, 0, 0, 0);
     for number in seeds() {
         let scenario = scenario_of(number);
-        let report = run(Plan::of(number, &scenario), Look::default());
-        let case = Case { scenario, ..Case::new(Realm::Nodes, number) };
+        let report = run(NodeSeedPlan::of(number, &scenario), ObservationOptions::default());
+        let case = SeedCase { scenario, ..SeedCase::new(WorldKind::Nodes, number) };
         assert!(report.violation.is_none(), "{report}\n  repeat: {}", case.repeat(FOUND));
         assert!(report.seconds >= fault_seconds(), "{report}");
         count += 1;
@@ -69,7 +69,7 @@ fn nothing_is_wrong_in_some_seeds() {
 fn the_seeds_cover_every_cluster_size_and_core_workload() {
     let (mut nodes, mut copies, mut workloads) =
         <(BTreeSet<_>, BTreeSet<_>, BTreeSet<_>)>::default();
-    for plan in seeds().map(|it| Plan::of(it, &scenario_of(it))) {
+    for plan in seeds().map(|it| NodeSeedPlan::of(it, &scenario_of(it))) {
         nodes.insert(plan.nodes);
         copies.insert(plan.copies);
         workloads.extend(plan.names());
@@ -87,8 +87,11 @@ fn the_seeds_cover_every_cluster_size_and_core_workload() {
 fn planned_shard_moves_delay_no_request() {
     let scenario = calm(&["weigh"]);
     for number in 0..by_day_or_night(1, 4) {
-        let plan = Plan::usual(number, &scenario);
-        let report = run(Plan { knobs: Knobs::default(), ..plan }, Look::default());
+        let plan = NodeSeedPlan::usual(number, &scenario);
+        let report = run(
+            NodeSeedPlan { knobs: ExecutorLimits::default(), ..plan },
+            ObservationOptions::default(),
+        );
         assert!(report.violation.is_none() && report.faults > 3, "{report}");
         assert!(report.unknown == 0 && report.slowest < MOVED_MAX, "{:?} {report}", report.slowest);
     }
@@ -99,9 +102,12 @@ fn planned_shard_moves_delay_no_request() {
 fn planned_shutdowns_delay_no_request() {
     let mut late = Vec::new();
     for number in 0..by_day_or_night(2, 24) {
-        let plan = Plan::usual(number, &calm(&["kill", "announced"]));
+        let plan = NodeSeedPlan::usual(number, &calm(&["kill", "announced"]));
         let faults = plan.faults.clone().announcing();
-        let report = run(Plan { faults, knobs: Knobs::default(), ..plan }, Look::default());
+        let report = run(
+            NodeSeedPlan { faults, knobs: ExecutorLimits::default(), ..plan },
+            ObservationOptions::default(),
+        );
         assert!(report.violation.is_none() && report.kills > 1, "{report}");
         assert!(report.unknown == 0 && report.slowest < ENDED_MAX, "{:?} {report}", report.slowest);
         late.extend((report.slowest > MOVED_MAX).then_some(number));
@@ -115,8 +121,11 @@ fn planned_shutdowns_delay_no_request() {
 fn splits_delay_no_request() {
     let scenario = Scenario { workloads: Some(["bank".to_owned()].into()), ..calm(&["split"]) };
     for number in 0..by_day_or_night(1, 12) {
-        let plan = Plan::usual(number, &scenario);
-        let report = run(Plan { knobs: Knobs::default(), ..plan }, Look::default());
+        let plan = NodeSeedPlan::usual(number, &scenario);
+        let report = run(
+            NodeSeedPlan { knobs: ExecutorLimits::default(), ..plan },
+            ObservationOptions::default(),
+        );
         assert!(report.violation.is_none() && report.faults > 1, "{report}");
         assert!(report.unknown == 0 && report.slowest < MOVED_MAX, "{:?} {report}", report.slowest);
     }

@@ -1,7 +1,7 @@
 //! The script of the privacy workload detects each missing access check.
 
 use probe::Mutant;
-use simulations::case::{Case, Realm};
+use simulations::case::{SeedCase, WorldKind};
 use simulations::finding::Oracle;
 use simulations::nodes::plan::PRIVACY;
 use simulations::scenario::Scenario;
@@ -39,7 +39,9 @@ fn the_script_fails_only_with_mutants(part: Part) {
     };
     scenario.choose(Some(PRIVACY));
     for mutant in part.of([None].into_iter().chain(MUTANTS.map(Some))) {
-        let ran = Case { scenario: scenario.clone(), mutant, ..Case::new(Realm::Nodes, 0) }.run();
+        let ran =
+            SeedCase { scenario: scenario.clone(), mutant, ..SeedCase::new(WorldKind::Nodes, 0) }
+                .run();
         let expected = mutant.map(|_| Oracle::Workload(PRIVACY));
         assert_eq!(ran.finding.map(|it| it.oracle), expected, "{mutant:?}: {}", ran.line);
     }

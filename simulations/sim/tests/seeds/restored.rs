@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use simulations::case::{Case, Realm};
+use simulations::case::{SeedCase, WorldKind};
 use simulations::scenario::Scenario;
 
 /// Seeds, in each of which the cluster is copied or restored several times.
@@ -14,7 +14,8 @@ fn a_restored_cluster_repeats_no_id() {
     let scenario = Scenario::read(&path).unwrap();
     let mut stops = 0;
     for seed in 0..SEEDS {
-        let case = Case { scenario: scenario.clone(), ..Case::new(Realm::Executors, seed) };
+        let case =
+            SeedCase { scenario: scenario.clone(), ..SeedCase::new(WorldKind::Executors, seed) };
         let ran = case.run();
         let repeat = case.repeat(env!("CARGO_TARGET_TMPDIR"));
         assert!(ran.finding.is_none(), "{}\n  repeat: {repeat}", ran.line);

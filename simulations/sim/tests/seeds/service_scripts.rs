@@ -22,8 +22,8 @@ use entity::{Caller, Channel, Id};
 use probe::{Mutant, assert_kills};
 use serde_json::{Value, from_value, json};
 use simulations::golden::file::{difference, perform};
-use simulations::golden::script::{self, Line};
-use simulations::golden::stage::Stage;
+use simulations::golden::script::{self, ScriptLine};
+use simulations::golden::stage::ScriptRunner;
 use workload::{Asked, Call, View};
 
 const ANN: Id = Id(1);
@@ -108,7 +108,7 @@ fn a_live_message_is_not_shared_with_a_member_who_blocks_its_author() {
 #[test]
 fn presence_is_shown_only_to_followed_users() {
     assert_kills(Mutant::PresenceUnchecked, || {
-        let is_shown = |stage: &mut Stage| {
+        let is_shown = |stage: &mut ScriptRunner| {
             View::of(stage)
                 .run(&AS_BEN, |cx| PresenceChannel::authorizes(&PresenceId(UserId(ANN)), cx))
         };
@@ -206,8 +206,8 @@ fn a_loader_replaces_only_the_file_that_it_has_read() {
 }
 
 /// A shard with the accounts of Ann and Ben.
-fn accounts() -> Stage {
-    let mut stage = Stage::new(registry(&actors::services()));
+fn accounts() -> ScriptRunner {
+    let mut stage = ScriptRunner::new(registry(&actors::services()));
     for (id, name) in [(ANN, "ann"), (BEN, "ben")] {
         play(&mut stage, &format!("user {name}"));
         let open =
@@ -218,7 +218,7 @@ fn accounts() -> Stage {
 }
 
 /// A shard with a conversation of Ann and Ben, in which Ann has written.
-fn conversation() -> Stage {
+fn conversation() -> ScriptRunner {
     let script = r#"user tea
         as $ann call chat.conversation $tea CreateConversation {"name": "Tea", "kind": "channel"}
         as $ben call chat.conversation $tea Join {}
@@ -234,7 +234,7 @@ fn first_message() -> DeliverChange {
 }
 
 /// Performs lines in the language of transcripts, none of which may be refused. Returns the last answer.
-fn play(stage: &mut Stage, lines: &str) -> String {
+fn play(stage: &mut ScriptRunner, lines: &str) -> String {
     let mut last = String::new();
     for line in lines.lines() {
         if let Some(answer) = answer(stage, line.trim()) {
@@ -245,7 +245,7 @@ fn play(stage: &mut Stage, lines: &str) -> String {
     last
 }
 
-fn answer(stage: &mut Stage, line: &str) -> Option<String> {
-    let Ok(Some(Line::Act(act))) = script::line(line) else { panic!("invalid: {line}") };
+fn answer(stage: &mut ScriptRunner, line: &str) -> Option<String> {
+    let Ok(Some(ScriptLine::Act(act))) = script::line(line) else { panic!("invalid: {line}") };
     stage.perform(&act).unwrap()
 }

@@ -1,7 +1,7 @@
 //! Seeds for services. Every service joins a tenth of all seeds, so seeds get slower with each new one. By day the
 //! sweeps therefore run the core workloads only, and each other service gets a few seeds of its own.
 
-use simulations::case::{Case, Realm};
+use simulations::case::{SeedCase, WorldKind};
 use simulations::scenario::Scenario;
 use simulations::workloads::catalogue::{FIRST, names};
 use testkit::is_night;
@@ -9,11 +9,12 @@ use testkit::is_night;
 use crate::parts::{Part, test_in_parts};
 
 /// The seeds of each service.
-const SEEDS: [(Realm, u64); 3] = [(Realm::Executors, 0), (Realm::Executors, 1), (Realm::Nodes, 0)];
+const SEEDS: [(WorldKind, u64); 3] =
+    [(WorldKind::Executors, 0), (WorldKind::Executors, 1), (WorldKind::Nodes, 0)];
 
 /// A seed of a sweep: with its core workloads by day, with all of its workloads at night.
-pub(crate) fn sweep_case(realm: Realm, seed: u64) -> Case {
-    let mut case = Case::new(realm, seed);
+pub(crate) fn sweep_case(realm: WorldKind, seed: u64) -> SeedCase {
+    let mut case = SeedCase::new(realm, seed);
     if !is_night() {
         let drawn = case.explicit().scenario.workloads.into_iter().flatten();
         let core = drawn.filter(|it| FIRST.contains(&it.as_str()));
@@ -27,9 +28,9 @@ test_in_parts!(every_service_holds_in_a_few_seeds);
 fn every_service_holds_in_a_few_seeds(part: Part) {
     for workload in part.of(names().into_iter().filter(|it| !FIRST.contains(it))) {
         for (realm, seed) in SEEDS {
-            let mut case = Case::new(realm, seed);
+            let mut case = SeedCase::new(realm, seed);
             case.scenario.choose(Some(workload));
-            if realm == Realm::Nodes && !is_night() {
+            if realm == WorldKind::Nodes && !is_night() {
                 case.scenario = Scenario {
                     nodes: Some(3),
                     shards: Some(2),

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use simulations::case::{Look, Realm};
-use simulations::executors::{Plan, run};
-use simulations::sweep::Summary;
+use simulations::case::{ObservationOptions, WorldKind};
+use simulations::executors::{ExecutorSeedPlan, run};
+use simulations::sweep::SweepSummary;
 use simulations::workloads::catalogue::FIRST;
 
 use crate::services::sweep_case;
@@ -14,11 +14,12 @@ const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 
 #[test]
 fn nothing_is_wrong_in_sixty_seeds() {
-    let mut summary = Summary::default();
+    let mut summary = SweepSummary::default();
     let mut workloads = BTreeSet::new();
     for number in 0..60 {
-        let case = sweep_case(Realm::Executors, number);
-        let report = run(Plan::of(number, &case.scenario), Look::default());
+        let case = sweep_case(WorldKind::Executors, number);
+        let report =
+            run(ExecutorSeedPlan::of(number, &case.scenario), ObservationOptions::default());
         assert!(report.violation.is_none(), "{report}\n  repeat: {}", case.repeat(FOUND));
         summary.add(&report);
         workloads.extend(report.workloads);

@@ -15,8 +15,8 @@ use entity::{Caller, Data, Time};
 use workload::{Call, Done};
 
 use super::history::History;
-use super::recorder::Run;
-use super::services::Program;
+use super::recorder::RecordedHandlerRun;
+use super::services::RecordedRegistry;
 use super::steps::{self, handler};
 use crate::describe;
 use crate::finding::{Finding, Oracle};
@@ -26,10 +26,10 @@ pub(super) const STEPS_SHOWN: usize = 40;
 
 const ADD_SERVICE: &str = "whose service is missing; add it with `.service(..)`";
 
-pub(crate) struct Journal {
-    program: Program,
+pub(crate) struct HandlerJournal {
+    program: RecordedRegistry,
     /// All runs, also those of leaders that were deposed before they could commit.
-    pub(crate) runs: Vec<Run>,
+    pub(crate) runs: Vec<RecordedHandlerRun>,
     /// Indexes of the commands that wait for a commit, by shard and activation.
     uncommitted: BTreeMap<(ShardId, u64), Vec<usize>>,
     /// Indexes of the commands that have committed, and of the queries whose answer a client got.
@@ -44,8 +44,8 @@ pub(crate) struct Journal {
     pub(crate) violation: Option<Finding>,
 }
 
-impl Journal {
-    pub(super) fn new(program: &Program, may_refuse: Option<Vec<u16>>) -> Self {
+impl HandlerJournal {
+    pub(super) fn new(program: &RecordedRegistry, may_refuse: Option<Vec<u16>>) -> Self {
         // A seed that ended in a panic may have left some.
         program.runs.try_iter().for_each(drop);
         Self {
@@ -120,7 +120,9 @@ impl Journal {
             }
         };
         if !call.is_command {
-            let is_it = |it: &Run| it.call == *call && it.output.result.as_ref() == Ok(&outcome);
+            let is_it = |it: &RecordedHandlerRun| {
+                it.call == *call && it.output.result.as_ref() == Ok(&outcome)
+            };
             self.steps.extend(self.runs.iter().rposition(is_it));
         }
         self.history.borrow_mut().calls.push((call.clone(), outcome));
@@ -131,7 +133,7 @@ impl Journal {
     }
 
     /// The runs that took effect, in order.
-    pub(crate) fn steps(&self) -> impl Iterator<Item = &Run> {
+    pub(crate) fn steps(&self) -> impl Iterator<Item = &RecordedHandlerRun> {
         self.steps.iter().map(|it| &self.runs[*it])
     }
 
@@ -175,7 +177,7 @@ impl Journal {
         lines.join("\n  ")
     }
 
-    fn defect(&self, run: &Run) -> Option<String> {
+    fn defect(&self, run: &RecordedHandlerRun) -> Option<String> {
         let registry = &self.program.registry;
         let what = run.output.result.as_ref().err().cloned().or_else(|| {
             let lost = run.output.messages.iter().find(|it| registry.kind(it.kind).is_none())?;

@@ -7,50 +7,59 @@ use std::rc::Rc;
 use entity::Caller;
 use workload::{Call, Done, Workload, Wrong};
 
-use super::journal::Journal;
+use super::journal::HandlerJournal;
 use super::panics::catch;
-use super::services::Program;
+use super::services::RecordedRegistry;
 use super::simulation::NextCall;
 use super::{History, Rng, Simulation, View};
-use crate::crew::Crew;
+use crate::crew::WorkloadDriver;
 use crate::finding::{Finding, Oracle};
 use crate::scenario::Scenario;
 use crate::world::application;
-use crate::world::cluster::World;
-use crate::world::setup::{Look, Subject};
+use crate::world::cluster::ExecutorWorld;
+use crate::world::setup::{ObservationOptions, SystemUnderTest};
 
 /// Concurrent clients of each workload.
 const CLIENTS: usize = 3;
 
 /// The result of a seed.
-pub(super) struct Report {
+pub(super) struct SeedReport {
     pub(super) violation: Option<Finding>,
     /// The number of faults of each class.
     pub(super) faults: BTreeMap<&'static str, u64>,
-    pub(super) journal: Journal,
+    pub(super) journal: HandlerJournal,
 }
 
 impl Simulation {
-    pub(super) fn run_seed(&self, program: &Program, seed: u64, scenario: &Scenario) -> Report {
-        let journal = Journal::new(program, Some(self.may_refuse.clone()));
+    pub(super) fn run_seed(
+        &self,
+        program: &RecordedRegistry,
+        seed: u64,
+        scenario: &Scenario,
+    ) -> SeedReport {
+        let journal = HandlerJournal::new(program, Some(self.may_refuse.clone()));
         let history = journal.history.clone();
         let clients = self.workloads.iter().map(|next| -> Box<dyn Workload> {
-            Box::new(Clients { next: next.clone(), history: history.clone() })
+            Box::new(CallWorkload { next: next.clone(), history: history.clone() })
         });
         let workloads = clients.chain(self.models.iter().map(|make| make()));
         let crews = workloads.enumerate().map(|(number, workload)| {
-            let mut crew = Crew::new("workload", seed, workload).limited(scenario);
+            let mut crew = WorkloadDriver::new("workload", seed, workload).limited(scenario);
             crew.chance = Rng::of(seed, &format!("workload {number}"));
             crew
         });
-        let subject = Subject {
+        let subject = SystemUnderTest {
             registry: program.registry.clone(),
             crews: crews.collect(),
             // The journal checks them.
             allows_dead_letters: |_| true,
             stir: |_| {},
         };
-        let mut world = World::new(application::plan(seed, scenario), Look::default(), subject);
+        let mut world = ExecutorWorld::new(
+            application::plan(seed, scenario),
+            ObservationOptions::default(),
+            subject,
+        );
         world.journal = Some(journal);
         let ran = catch(|| {
             world.run_application(&self.setup);
@@ -61,14 +70,14 @@ impl Simulation {
         if let Err(panic) = ran {
             world.blame(Oracle::Panic.finds(format!("a panic outside of handlers: {panic}")));
         }
-        Report {
+        SeedReport {
             violation: world.violation,
             faults: world.events,
             journal: world.journal.expect("set above"),
         }
     }
 
-    fn check(&self, world: &mut World, history: &History) {
+    fn check(&self, world: &mut ExecutorWorld, history: &History) {
         world.check_workloads();
         if let Some(it) = world.violation.as_mut().filter(|it| it.oracle.workload().is_some()) {
             it.wrong = it.wrong.clone().of("the history is not linearizable to the model");
@@ -86,12 +95,12 @@ impl Simulation {
 }
 
 /// A workload that only makes calls. The journal keeps their outcomes, and invariants check them.
-struct Clients {
+struct CallWorkload {
     next: Rc<NextCall>,
     history: Rc<RefCell<History>>,
 }
 
-impl Workload for Clients {
+impl Workload for CallWorkload {
     fn clients(&self) -> usize {
         CLIENTS
     }

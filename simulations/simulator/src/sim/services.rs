@@ -9,7 +9,7 @@ use entity::sealing::Sealer;
 use entity::setting::Settings;
 use entity::{Service, Setting};
 
-use super::recorder::{Recorder, Run};
+use super::recorder::{HandlerRecorder, RecordedHandlerRun};
 
 /// Services and their settings. Jobs and sagas are part of every application.
 pub(super) struct Services {
@@ -19,9 +19,9 @@ pub(super) struct Services {
 
 /// A registry whose handlers are recorded.
 #[derive(Clone)]
-pub(super) struct Program {
+pub(super) struct RecordedRegistry {
     pub(super) registry: Arc<Registry>,
-    pub(super) runs: Rc<Receiver<Run>>,
+    pub(super) runs: Rc<Receiver<RecordedHandlerRun>>,
 }
 
 impl Services {
@@ -47,11 +47,11 @@ impl Services {
         }
     }
 
-    pub(super) fn program(&self) -> Program {
+    pub(super) fn program(&self) -> RecordedRegistry {
         let (sender, runs) = channel();
         let mut registry = entity::service::registry(&self.all);
         registry.settings = self.settings.clone();
-        registry.interceptor = Some(Box::new(Recorder(sender)));
-        Program { registry: Arc::new(registry), runs: Rc::new(runs) }
+        registry.interceptor = Some(Box::new(HandlerRecorder(sender)));
+        RecordedRegistry { registry: Arc::new(registry), runs: Rc::new(runs) }
     }
 }

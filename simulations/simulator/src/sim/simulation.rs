@@ -11,12 +11,12 @@ use workload::model::{Model, workload_of};
 use workload::{Call, Workload, holds};
 
 use super::journal::STEPS_SHOWN;
-use super::seed::Report;
-use super::services::{Program, Services};
+use super::seed::SeedReport;
+use super::services::{RecordedRegistry, Services};
 use super::{History, Rng, View};
 use crate::finding::Oracle;
 use crate::scenario::Scenario;
-use crate::shrink::Shrinking;
+use crate::shrink::Shrinker;
 use crate::world::application;
 
 /// The environment variable that replaces the seeds of a test: `7`, or `0..10000`.
@@ -186,24 +186,24 @@ impl Simulation {
     /// Repeats a failure with fewer faults and calls. Those that do not repeat or do not end are not shrunk.
     fn shrunk(
         &self,
-        program: &Program,
+        program: &RecordedRegistry,
         seed: u64,
         scenario: Scenario,
-        failure: &Report,
-    ) -> Option<Report> {
+        failure: &SeedReport,
+    ) -> Option<SeedReport> {
         let wanted =
             oracle(failure).filter(|it| ![Oracle::Determinism, Oracle::Settling].contains(it))?;
         let trial = |scenario: &Scenario| {
             let report = self.run_seed(program, seed, scenario);
             (oracle(&report), report.faults)
         };
-        let mut shrinking = Shrinking::of(scenario, &trial, SHRINK_TIME_MAX, SHRINK_RUNS_MAX)?;
+        let mut shrinking = Shrinker::of(scenario, &trial, SHRINK_TIME_MAX, SHRINK_RUNS_MAX)?;
         let report = self.run_seed(program, seed, shrinking.shrink());
         (oracle(&report) == Some(wanted)).then_some(report)
     }
 }
 
-fn oracle(report: &Report) -> Option<Oracle> {
+fn oracle(report: &SeedReport) -> Option<Oracle> {
     report.violation.as_ref().map(|it| it.oracle)
 }
 

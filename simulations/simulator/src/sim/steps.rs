@@ -1,11 +1,11 @@
 //! Runs of handlers as text, for the message of a failure.
 
 use base::sagas::api::{Coordinators, Receipts};
-use entity::registry::{Entry, Family, Outcome, Registry, Show};
+use entity::registry::{Entry, KindDescriptor, Outcome, Registry, Show};
 use entity::{Caller, Kind};
 use workload::Call;
 
-use super::recorder::{Output, Run};
+use super::recorder::{HandlerOutput, RecordedHandlerRun};
 use crate::describe;
 
 /// Most characters that are shown of one value.
@@ -20,11 +20,11 @@ pub(super) fn handler(registry: &Registry, call: &Call) -> String {
 }
 
 /// Whether it is the bookkeeping of a saga, whose steps show in the entities that take part.
-pub(super) fn is_internal(run: &Run) -> bool {
+pub(super) fn is_internal(run: &RecordedHandlerRun) -> bool {
     [Coordinators::TAG, Receipts::TAG].contains(&run.call.to.kind)
 }
 
-pub(super) fn step(registry: &Registry, run: &Run) -> String {
+pub(super) fn step(registry: &Registry, run: &RecordedHandlerRun) -> String {
     format!(
         "{} {} => {}",
         run.now,
@@ -33,7 +33,11 @@ pub(super) fn step(registry: &Registry, run: &Run) -> String {
     )
 }
 
-pub(super) fn impurity(registry: &Registry, run: &Run, other: &Output) -> String {
+pub(super) fn impurity(
+    registry: &Registry,
+    run: &RecordedHandlerRun,
+    other: &HandlerOutput,
+) -> String {
     let (name, input) = (handler(registry, &run.call), input(registry, &run.call));
     let [first, second] = [&run.output, other].map(|it| output(registry, &run.call, it));
     format!(
@@ -63,7 +67,7 @@ pub(super) fn printable(text: &str) -> String {
 }
 
 /// The outcome, and a line for each effect.
-fn output(registry: &Registry, call: &Call, output: &Output) -> String {
+fn output(registry: &Registry, call: &Call, output: &HandlerOutput) -> String {
     let (family, entry) = contract(registry, call);
     let mut lines = vec![match &output.result {
         Ok(Outcome::Reply(it)) => format!("ok {}", json(entry.callable.map(|it| it.reply), it)),
@@ -98,7 +102,7 @@ fn output(registry: &Registry, call: &Call, output: &Output) -> String {
 }
 
 /// A write to a table or a stream; none if its kind hides its values.
-fn row(family: &Family, key: &[u8], value: Option<&[u8]>) -> Option<String> {
+fn row(family: &KindDescriptor, key: &[u8], value: Option<&[u8]>) -> Option<String> {
     family.format.as_ref()?.tables.iter().find_map(|table| {
         let key = (table.key)(key.strip_prefix(table.range(&[], 0).from.as_slice())?);
         let value = value.map_or_else(|| "removed".to_owned(), |it| json(Some(table.row), it));
@@ -106,7 +110,7 @@ fn row(family: &Family, key: &[u8], value: Option<&[u8]>) -> Option<String> {
     })
 }
 
-fn contract<'a>(registry: &'a Registry, call: &Call) -> (&'a Family, &'a Entry) {
+fn contract<'a>(registry: &'a Registry, call: &Call) -> (&'a KindDescriptor, &'a Entry) {
     let family = registry.kind(call.to.kind).expect("its handler has run");
     let entry = if call.is_command { family.command(call.tag) } else { family.query(call.tag) };
     (family, entry.expect("its handler has run"))

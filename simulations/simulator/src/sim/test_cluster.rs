@@ -12,7 +12,7 @@ use workload::{Asked, Call};
 
 use super::Rng;
 use super::history::{key, result, value};
-use super::journal::{Journal, STEPS_SHOWN};
+use super::journal::{HandlerJournal, STEPS_SHOWN};
 use super::services::Services;
 use crate::single_shard::SingleShard;
 
@@ -30,7 +30,7 @@ const ATTEMPTS_MAX: usize = 10_000;
 pub struct TestCluster {
     services: Services,
     shard: SingleShard,
-    journal: Journal,
+    journal: HandlerJournal,
     caller: Caller,
     rng: Rng,
 }
@@ -98,8 +98,8 @@ impl TestCluster {
     #[track_caller]
     pub fn perform<O: Operation>(&mut self, operation: &O) -> Result<O::Reply, Problem> {
         let caller = self.caller.clone();
-        let ran =
-            workload::View::of(&mut Gateway(self)).run_or_refusal(&caller, |cx| operation.run(cx));
+        let ran = workload::View::of(&mut TestGateway(self))
+            .run_or_refusal(&caller, |cx| operation.run(cx));
         let (outcome, gathered) = ran.expect("the operation cannot run in a test cluster");
         for command in gathered {
             self.send(&Call::of(command.request(), &Caller::Anyone, true));
@@ -179,7 +179,8 @@ impl TestCluster {
 
     fn of(services: Services) -> Self {
         let program = services.program();
-        let (journal, shard) = (Journal::new(&program, None), SingleShard::new(program.registry));
+        let (journal, shard) =
+            (HandlerJournal::new(&program, None), SingleShard::new(program.registry));
         Self { services, shard, journal, caller: Caller::Operator, rng: Rng::of(0, "operations") }
     }
 
@@ -221,9 +222,9 @@ impl TestCluster {
 }
 
 /// Performs the steps of an operation.
-struct Gateway<'a>(&'a mut TestCluster);
+struct TestGateway<'a>(&'a mut TestCluster);
 
-impl Asked for Gateway<'_> {
+impl Asked for TestGateway<'_> {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         Ok(self.0.send(&call))
     }

@@ -4,11 +4,11 @@ use entity::{Caller, Kind, Query, Time};
 use workload::{Asked, Call};
 
 use super::history::result;
-use crate::world::cluster::World;
+use crate::world::cluster::ExecutorWorld;
 
 /// The cluster at rest: every call is answered, every message is handled, and time stands still.
 pub struct View<'a> {
-    pub(super) world: &'a mut World,
+    pub(super) world: &'a mut ExecutorWorld,
     pub(super) caller: Caller,
 }
 

@@ -3,18 +3,18 @@
 use std::fmt;
 use std::time::Duration;
 
-use cluster::executor::Knobs;
+use cluster::executor::ExecutorLimits;
 use entity::Time;
 use workload::Call;
 use workload::chance::{Odds, Rng};
 
-use super::cluster::{BEGINNING, Phase, World, shard_id};
-use super::event::Event;
-use super::plan::Plan;
-use super::shard::Life;
+use super::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldPhase, shard_id};
+use super::event::WorldEvent;
+use super::plan::WorldPlan;
+use super::shard::ExecutorIncarnation;
 use crate::finding::Oracle;
 use crate::scenario::Scenario;
-use crate::sim::journal::Journal;
+use crate::sim::journal::HandlerJournal;
 
 /// Most calls of one workload in one seed.
 const CALLS_MAX: u64 = 100;
@@ -58,14 +58,14 @@ pub(crate) fn scenario(seed: u64, has_outages: bool) -> Scenario {
 }
 
 /// The plan of a seed. All commands have an `Idempotency-Key`.
-pub(crate) fn plan(seed: u64, scenario: &Scenario) -> Plan {
-    let plan = Plan::draw(seed, scenario, &mut Rng::of(seed, "plan"));
+pub(crate) fn plan(seed: u64, scenario: &Scenario) -> WorldPlan {
+    let plan = WorldPlan::draw(seed, scenario, &mut Rng::of(seed, "plan"));
     // Other small limits test the executor alone.
-    let knobs = Knobs { live_max: plan.knobs.live_max, ..Knobs::default() };
-    Plan { knobs, keyed: Odds(1_000_000), calls_max: plan.calls_max.min(CALLS_MAX), ..plan }
+    let knobs = ExecutorLimits { live_max: plan.knobs.live_max, ..ExecutorLimits::default() };
+    WorldPlan { knobs, keyed: Odds(1_000_000), calls_max: plan.calls_max.min(CALLS_MAX), ..plan }
 }
 
-impl World {
+impl ExecutorWorld {
     /// Makes the calls of the setup, runs the workloads under faults, and comes to rest.
     pub(crate) fn run_application(&mut self, setup: &[Call]) {
         for call in setup {
@@ -101,13 +101,14 @@ impl World {
         self.begin_faults();
         let has_outages = self.plan.scenario.has(OUTAGE, false);
         let mut chance = Rng::of(self.plan.seed, OUTAGE);
-        while self.phase == Phase::Faults && self.violation.is_none() {
+        while self.phase == ExecutorWorldPhase::Faults && self.violation.is_none() {
             // Right after a reply its messages are on their way, and no idempotency key is needed any more.
             let before = self.counts.calls;
             self.run_until(|it| {
-                it.phase != Phase::Faults || (it.counts.calls > before && it.calls.is_empty())
+                it.phase != ExecutorWorldPhase::Faults
+                    || (it.counts.calls > before && it.calls.is_empty())
             });
-            if has_outages && self.phase == Phase::Faults && chance.hits(OUTAGE_ODDS) {
+            if has_outages && self.phase == ExecutorWorldPhase::Faults && chance.hits(OUTAGE_ODDS) {
                 let timers = self.timers_beyond(OUTAGE_MIN);
                 if !timers.is_empty() {
                     self.outage(*chance.pick(&timers) + chance.duration(0..=5_000_000));
@@ -132,7 +133,7 @@ impl World {
             && !is_done(self)
             && let Some((at, event)) = self.agenda.take_next()
         {
-            if at > horizon && self.phase != Phase::Faults {
+            if at > horizon && self.phase != ExecutorWorldPhase::Faults {
                 return;
             }
             self.now = at;
@@ -149,7 +150,7 @@ impl World {
 
     /// Whether no call, message or due timer is left, so that queries see one consistent state.
     fn is_idle(&self) -> bool {
-        let is_idle = |Life { executor, .. }: &Life| {
+        let is_idle = |ExecutorIncarnation { executor, .. }: &ExecutorIncarnation| {
             !executor.has_work() && executor.next_step().is_none_or(|it| it > self.now) && {
                 let it = executor.status();
                 it.serving && it.in_flight == 0 && it.queued == 0 && it.outbox_bytes == 0
@@ -161,7 +162,7 @@ impl World {
     /// The times of the timers that are due in more than `delay`, within the reach of an outage.
     fn timers_beyond(&self, delay: Duration) -> Vec<Time> {
         let timers =
-            self.journal.iter().flat_map(Journal::steps).flat_map(|it| &it.output.wake_ups);
+            self.journal.iter().flat_map(HandlerJournal::steps).flat_map(|it| &it.output.wake_ups);
         timers
             .map(|it| it.at)
             .filter(|it| self.now + delay < *it && *it < self.now + OUTAGE_MAX)
@@ -175,14 +176,14 @@ impl World {
         }
         self.stop_all();
         self.log_fault(format_args!("the whole cluster is down until {until}"));
-        self.agenda.forget(|it| matches!(it, Event::Arrive(_) | Event::Step { .. }));
+        self.agenda.forget(|it| matches!(it, WorldEvent::Arrive(_) | WorldEvent::Step { .. }));
         self.agenda.postpone(until.since(self.now));
         self.now = until;
         self.replace_all();
     }
 
     /// Writes to the journal, if there is one.
-    pub(super) fn log(&mut self, write: impl FnOnce(&mut Journal)) {
+    pub(super) fn log(&mut self, write: impl FnOnce(&mut HandlerJournal)) {
         let Some(journal) = &mut self.journal else { return };
         write(journal);
         if let Some(finding) = journal.violation.take() {

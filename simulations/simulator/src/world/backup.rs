@@ -5,24 +5,24 @@ use std::time::Duration;
 use base::ids::api::AHEAD_MILLIS_MAX;
 use cluster::memory::MemoryShard;
 
-use super::cluster::World;
-use super::event::Event;
+use super::cluster::ExecutorWorld;
+use super::event::WorldEvent;
 use super::sabotage::Sabotage;
-use super::shard::Shard;
-use super::watch::Watch;
+use super::shard::SimulatedShard;
+use super::watch::RecordChecker;
 
 /// What a backup has of one shard.
 #[derive(Clone, Debug)]
 pub(super) struct ShardCopy {
     memory: MemoryShard,
-    watch: Watch,
+    watch: RecordChecker,
 }
 
 /// How far clocks must be past the last command when a restored cluster starts: ids run ahead of them by up
 /// to this much.
 const CLOCKS_PAST: Duration = Duration::from_millis(AHEAD_MILLIS_MAX);
 
-impl World {
+impl ExecutorWorld {
     /// Stops the cluster, copies all shards or brings back the last copy, and starts it again.
     pub(super) fn copy_or_restore(&mut self) {
         if self.now < self.stopped_until {
@@ -30,8 +30,10 @@ impl World {
         }
         self.stop_all();
         if self.backup.is_empty() || self.mishap.flips() {
-            let copy =
-                |it: &Shard| ShardCopy { memory: it.memory.clone(), watch: it.watch.clone() };
+            let copy = |it: &SimulatedShard| ShardCopy {
+                memory: it.memory.clone(),
+                watch: it.watch.clone(),
+            };
             self.backup = self.shards.iter().map(copy).collect();
         } else {
             self.restore();
@@ -57,7 +59,7 @@ impl World {
         for (shard, copy) in self.shards.iter_mut().zip(&self.backup) {
             (shard.memory, shard.watch) = (copy.memory.clone(), copy.watch.clone());
         }
-        self.agenda.forget(|event| matches!(event, Event::Arrive(_)));
+        self.agenda.forget(|event| matches!(event, WorldEvent::Arrive(_)));
         for gateway in 0..self.gateways.len() {
             self.crash_gateway(gateway);
         }

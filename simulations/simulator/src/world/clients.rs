@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::limits::{COMMAND_AGE_MAX, IDEMPOTENCY_KEY_TTL};
 use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
-use cluster::sender::Sent;
+use cluster::sender::PendingCommandId;
 use cluster::slots::ShardId;
 use entity::digest::sha256;
 use entity::registry::Outcome;
@@ -13,8 +13,8 @@ use entity::{Durability, Id, Time};
 use workload::chance::Odds;
 use workload::{Call, Done};
 
-use super::cluster::{BEGINNING, Phase, World};
-use super::event::{Event, Parcel};
+use super::cluster::{BEGINNING, ExecutorWorld, ExecutorWorldPhase};
+use super::event::{InFlightMessage, WorldEvent};
 use super::sabotage::Sabotage;
 use crate::finding::{Oracle, Wrong};
 use crate::timeline::Operation;
@@ -30,7 +30,7 @@ pub struct Pending {
     gateway: usize,
     verb: Verb,
     /// By which its gateway knows it, unless it is a query.
-    sent: Option<Sent>,
+    sent: Option<PendingCommandId>,
     birth: Time,
     attempt: u32,
     /// If it is the repeat of an answered call: that answer.
@@ -43,10 +43,10 @@ const REPEAT_PAUSE: Duration = Duration::from_millis(1);
 /// Attempts of one call that have names of their own.
 const ATTEMPTS: u64 = 1 << 20;
 
-impl World {
+impl ExecutorWorld {
     /// A client does what it does next.
     pub(super) fn think(&mut self, crew: usize, client: usize) {
-        if self.phase != Phase::Faults {
+        if self.phase != ExecutorWorldPhase::Faults {
             return;
         }
         if let Some(call) = self.crews[crew].next(client) {
@@ -62,7 +62,7 @@ impl World {
         // Now and then without a pause: much happens at once.
         let mean = if crew_of.chance.hits(Odds(400_000)) { 500 } else { mean };
         let at = self.now + crew_of.chance.duration(10..=10 + 2 * mean);
-        self.agenda.plan(at, Event::Think { crew, client });
+        self.agenda.plan(at, WorldEvent::Think { crew, client });
     }
 
     /// Makes a call.
@@ -78,7 +78,7 @@ impl World {
         self.attempt(id);
     }
 
-    fn name(&mut self, gateway: usize, call: &Call) -> (Option<Sent>, Verb) {
+    fn name(&mut self, gateway: usize, call: &Call) -> (Option<PendingCommandId>, Verb) {
         if !call.is_command {
             return (None, Verb::Query);
         }
@@ -104,14 +104,14 @@ impl World {
         let trace = Trace { id: id.into(), span: 1, depth };
         let request = Request { to, caller, verb, tag, body, trace };
         let ticket = id * ATTEMPTS + u64::from(attempt);
-        self.send(&Parcel::Request { to: shard as usize, ticket, request });
+        self.send(&InFlightMessage::Request { to: shard as usize, ticket, request });
         let timeout = self.net.duration(100_000..=2_000_000);
         self.retry_after(id, attempt, timeout);
     }
 
     fn retry_after(&mut self, call: u64, attempt: u32, delay: Duration) {
         let at = self.after(delay);
-        self.agenda.plan(at, Event::Retry { call, attempt });
+        self.agenda.plan(at, WorldEvent::Retry { call, attempt });
     }
 
     /// Retries a call that timed out, or was answered with a transient failure.
@@ -189,7 +189,7 @@ impl World {
             && *done != Done::Unknown
         {
             self.repeats.insert(id, Pending { first: Some(done.clone()), ..pending.clone() });
-            if self.phase == Phase::Recovery {
+            if self.phase == ExecutorWorldPhase::Recovery {
                 self.begin_repeats();
             }
         }
@@ -212,7 +212,7 @@ impl World {
                 let name = self.crews[crew].name;
                 let wrong = |what| Oracle::Workload(name).finds(Wrong::with(&call.to, what));
                 self.judge(judged.map_err(wrong));
-                if self.phase == Phase::Faults {
+                if self.phase == ExecutorWorldPhase::Faults {
                     self.plan_think(crew, client);
                 }
             }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::executor::{Executor, Knobs, Output, Setup};
+use cluster::executor::{Executor, ExecutorLimits, ExecutorOutput, ExecutorSetup};
 use cluster::ledger::Ledger;
-use cluster::memory::Reads;
-use cluster::sender::Sender;
+use cluster::memory::ReadBehavior;
+use cluster::sender::CommandIdAllocator;
 use cluster::slots::{Directory, ShardId};
 use entity::registry::Registry;
 use entity::{Release, Time};
@@ -17,16 +17,16 @@ use workload::chance::Rng;
 use super::backup::ShardCopy;
 use super::clients::Pending;
 use super::cuts::LinkHistory;
-use super::event::{Agenda, Event, Fault, Parcel};
-use super::plan::{Faults, Plan};
+use super::event::{EventQueue, ExecutorFault, InFlightMessage, WorldEvent};
+use super::plan::{ExecutorFaultRates, WorldPlan};
 use super::sabotage::Sabotage;
-use super::setup::{Look, Subject};
-use super::shard::Shard;
-use super::trace::Trace;
+use super::setup::{ObservationOptions, SystemUnderTest};
+use super::shard::SimulatedShard;
+use super::trace::TraceHash;
 use super::watch::AllowsDeadLetters;
-use crate::crew::Crew;
+use crate::crew::WorkloadDriver;
 use crate::finding::{Finding, Oracle};
-use crate::sim::journal::Journal;
+use crate::sim::journal::HandlerJournal;
 use crate::timeline::{Colour, Timeline};
 
 /// When every world begins: 2026-01-01T00:00:00Z.
@@ -39,13 +39,13 @@ const EVENTS_MAX: u64 = 1_000_000;
 const SETTLING_MAX: Duration = Duration::from_hours(2);
 
 /// Shards, clients and a network.
-pub struct World {
+pub struct ExecutorWorld {
     /// What its seed means.
-    pub plan: Plan,
+    pub plan: WorldPlan,
     /// The time.
     pub now: Time,
     /// Everything that happened.
-    pub trace: Trace,
+    pub trace: TraceHash,
     /// The timeline, if it is recorded.
     pub timeline: Option<Timeline>,
     /// When it ends, if it has not before.
@@ -53,20 +53,20 @@ pub struct World {
     /// Whether it was ended there.
     pub(super) is_stopped: bool,
     /// How much of it.
-    pub counts: Counts,
+    pub counts: ExecutorWorldCounts,
     /// The first thing that was wrong.
     pub violation: Option<Finding>,
-    pub(super) phase: Phase,
-    pub(super) faults: Faults,
-    pub(super) agenda: Agenda,
-    pub(super) shards: Vec<Shard>,
+    pub(super) phase: ExecutorWorldPhase,
+    pub(super) faults: ExecutorFaultRates,
+    pub(super) agenda: EventQueue,
+    pub(super) shards: Vec<SimulatedShard>,
     /// The last copy of all shards; empty until there is one.
     pub(super) backup: Vec<ShardCopy>,
     pub(super) links: LinkHistory,
     /// No executor begins before that.
     pub(super) stopped_until: Time,
-    pub(super) gateways: Vec<Sender>,
-    pub(super) crews: Vec<Crew>,
+    pub(super) gateways: Vec<CommandIdAllocator>,
+    pub(super) crews: Vec<WorkloadDriver>,
     pub(super) calls: BTreeMap<u64, Pending>,
     /// Answered calls under a key, which are repeated when the faults have ended.
     pub(super) repeats: BTreeMap<u64, Pending>,
@@ -77,7 +77,7 @@ pub struct World {
     allows_dead_letters: AllowsDeadLetters,
     stir: fn(bool),
     /// The runs of handlers, if they are recorded.
-    pub(crate) journal: Option<Journal>,
+    pub(crate) journal: Option<HandlerJournal>,
     pub(super) net: Rng,
     pub(super) mishap: Rng,
     /// How many faults of each class came up, whether or not they were left out.
@@ -86,7 +86,7 @@ pub struct World {
 
 /// How far a world is.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Phase {
+pub(super) enum ExecutorWorldPhase {
     /// Workloads lay their ground; nothing goes wrong.
     Setup,
     /// Clients do what they do, and everything goes wrong.
@@ -97,7 +97,7 @@ pub(super) enum Phase {
 
 /// How much happened.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Counts {
+pub struct ExecutorWorldCounts {
     /// Events.
     pub events: u64,
     /// Commands and queries of clients.
@@ -112,23 +112,24 @@ pub struct Counts {
     pub senders: u64,
 }
 
-impl World {
+impl ExecutorWorld {
     /// A world in which nothing has happened.
-    pub fn new(plan: Plan, look: Look, subject: Subject) -> Self {
+    pub fn new(plan: WorldPlan, look: ObservationOptions, subject: SystemUnderTest) -> Self {
         let seed = plan.seed;
-        let shards = (0..plan.shards as usize).map(|number| Shard::new(seed, number)).collect();
-        let Subject { registry, crews, allows_dead_letters, stir } = subject;
+        let shards =
+            (0..plan.shards as usize).map(|number| SimulatedShard::new(seed, number)).collect();
+        let SystemUnderTest { registry, crews, allows_dead_letters, stir } = subject;
         let mut world = Self {
             now: BEGINNING,
-            trace: Trace::new(look.is_printed),
+            trace: TraceHash::new(look.is_printed),
             timeline: look.is_drawn.then(Timeline::default),
             until: look.until.map(|it| BEGINNING + it),
             is_stopped: false,
-            counts: Counts::default(),
+            counts: ExecutorWorldCounts::default(),
             violation: None,
-            phase: Phase::Setup,
-            faults: Faults::none(),
-            agenda: Agenda::default(),
+            phase: ExecutorWorldPhase::Setup,
+            faults: ExecutorFaultRates::none(),
+            agenda: EventQueue::default(),
             shards,
             backup: Vec::new(),
             links: LinkHistory::default(),
@@ -179,42 +180,42 @@ impl World {
         }
     }
 
-    pub(super) fn happen(&mut self, event: Event) {
-        if let Event::Step { shard, seat } = event
+    pub(super) fn happen(&mut self, event: WorldEvent) {
+        if let WorldEvent::Step { shard, seat } = event
             && !self.is_due(shard, seat)
         {
             return;
         }
         event.note(self.now, &mut self.trace);
         match event {
-            Event::Step { shard, seat } => self.step(shard, seat),
-            Event::Completed { shard, seat, completion } => {
+            WorldEvent::Step { shard, seat } => self.step(shard, seat),
+            WorldEvent::Completed { shard, seat, completion } => {
                 if let Some(life) = self.shards[shard].life(seat) {
                     life.completions.push_back(completion);
                     self.step_soon(shard);
                 }
             }
-            Event::Barrier { shard, seat, ticket } => {
+            WorldEvent::Barrier { shard, seat, ticket } => {
                 if self.shards[shard].life(seat).is_some() {
                     self.shards[shard].memory.seat(seat).barrier(ticket);
                     self.step_soon(shard);
                 }
             }
-            Event::Advance { shard } => self.advance(shard),
-            Event::Arrive(parcel) => self.arrive(parcel),
-            Event::Think { crew, client } => self.think(crew, client),
-            Event::Retry { call, attempt } => self.retry(call, attempt),
-            Event::Fault(fault) => self.go_wrong(fault),
-            Event::Restart { shard } => {
+            WorldEvent::Advance { shard } => self.advance(shard),
+            WorldEvent::Arrive(parcel) => self.arrive(parcel),
+            WorldEvent::Think { crew, client } => self.think(crew, client),
+            WorldEvent::Retry { call, attempt } => self.retry(call, attempt),
+            WorldEvent::Fault(fault) => self.go_wrong(fault),
+            WorldEvent::Restart { shard } => {
                 if !self.shards[shard].is_led(self.now) {
                     self.begin(shard);
                 }
             }
-            Event::Stop { shard, seat } => {
+            WorldEvent::Stop { shard, seat } => {
                 self.shards[shard].crash(seat);
                 self.look(shard);
             }
-            Event::Recovery => self.recover(),
+            WorldEvent::Recovery => self.recover(),
         }
     }
 
@@ -241,25 +242,25 @@ impl World {
         self.now + duration
     }
 
-    pub(super) fn new_gateway(&mut self) -> Sender {
+    pub(super) fn new_gateway(&mut self) -> CommandIdAllocator {
         self.counts.senders += 1;
-        Sender::new(self.counts.senders)
+        CommandIdAllocator::new(self.counts.senders)
     }
 
     /// A new executor takes the shard, unless the cluster is stopped.
     pub(super) fn begin(&mut self, shard: usize) {
         if self.now < self.stopped_until {
-            return self.agenda.plan(self.stopped_until, Event::Restart { shard });
+            return self.agenda.plan(self.stopped_until, WorldEvent::Restart { shard });
         }
         let micros = self.faults.clock_micros;
         let is_wrong = self.faults.clock.is_some();
         let drift = self.mishap.below(2 * micros + 1).cast_signed() - micros.cast_signed();
         let knobs = match self.phase {
-            Phase::Setup => Knobs::default(),
-            Phase::Faults | Phase::Recovery => self.plan.knobs.clone(),
+            ExecutorWorldPhase::Setup => ExecutorLimits::default(),
+            ExecutorWorldPhase::Faults | ExecutorWorldPhase::Recovery => self.plan.knobs.clone(),
         };
         self.counts.lives += 1;
-        let setup = Setup {
+        let setup = ExecutorSetup {
             shard: shard_id(shard),
             incarnation: 1,
             registry: self.registry.clone(),
@@ -285,19 +286,19 @@ impl World {
 
     fn step(&mut self, shard: usize, seat: u32) {
         let sabotage = match self.phase {
-            Phase::Faults => self.plan.sabotage,
-            Phase::Setup | Phase::Recovery => Sabotage::None,
+            ExecutorWorldPhase::Faults => self.plan.sabotage,
+            ExecutorWorldPhase::Setup | ExecutorWorldPhase::Recovery => Sabotage::None,
         };
         let (outputs, ends) = self.shards[shard].step(seat, self.now, &self.faults, sabotage);
         self.log_runs(shard, seat);
         self.counts.faults += ends.faults;
         for (delay, completion) in ends.late {
             let at = self.after(delay);
-            self.agenda.plan(at, Event::Completed { shard, seat, completion });
+            self.agenda.plan(at, WorldEvent::Completed { shard, seat, completion });
         }
         for (delay, ticket) in ends.barriers {
             let at = self.after(delay);
-            self.agenda.plan(at, Event::Barrier { shard, seat, ticket });
+            self.agenda.plan(at, WorldEvent::Barrier { shard, seat, ticket });
         }
         if ends.is_delayed {
             self.plan_advance(shard);
@@ -316,20 +317,20 @@ impl World {
     }
 
     /// An executor says something.
-    fn say(&mut self, shard: usize, seat: u32, output: Output) {
-        if let Output::Answer { ticket, answer } = output {
+    fn say(&mut self, shard: usize, seat: u32, output: ExecutorOutput) {
+        if let ExecutorOutput::Answer { ticket, answer } = output {
             let judged = self.shards[shard].answers(seat, ticket, &answer);
             self.judge(judged);
-            self.send(&Parcel::Answer { from: shard, ticket, answer });
-        } else if let Output::Envelope { to, envelope } = output {
-            self.send(&Parcel::Envelope { from: shard, to: to.0 as usize, envelope });
-        } else if let Output::Acknowledge { to, number } = output {
-            self.send(&Parcel::Acknowledged { from: shard, to: to.0 as usize, number });
-        } else if let Output::Ended = output {
+            self.send(&InFlightMessage::Answer { from: shard, ticket, answer });
+        } else if let ExecutorOutput::Envelope { to, envelope } = output {
+            self.send(&InFlightMessage::Envelope { from: shard, to: to.0 as usize, envelope });
+        } else if let ExecutorOutput::Acknowledge { to, number } = output {
+            self.send(&InFlightMessage::Acknowledged { from: shard, to: to.0 as usize, number });
+        } else if let ExecutorOutput::Ended = output {
             self.log_fault(format_args!("a leader of shard {shard} steps down"));
             self.shards[shard].crash(seat);
             let at = self.now + self.mishap.duration(100..=200_000);
-            self.agenda.plan(at, Event::Restart { shard });
+            self.agenda.plan(at, WorldEvent::Restart { shard });
         }
     }
 
@@ -365,13 +366,13 @@ impl World {
         let Some(life) = self.shards[shard].life(seat) else { return };
         if life.step_at.is_none_or(|planned| planned > at) {
             life.step_at = Some(at);
-            self.agenda.plan(at, Event::Step { shard, seat });
+            self.agenda.plan(at, WorldEvent::Step { shard, seat });
         }
     }
 
     fn plan_advance(&mut self, shard: usize) {
         let at = self.now + self.net.duration(200..=3_000);
-        self.agenda.plan(at, Event::Advance { shard });
+        self.agenda.plan(at, WorldEvent::Advance { shard });
     }
 
     fn advance(&mut self, shard: usize) {
@@ -384,12 +385,12 @@ impl World {
 
     /// Begins the time in which everything goes wrong.
     pub(super) fn begin_faults(&mut self) {
-        (self.phase, self.faults) = (Phase::Faults, self.plan.faults.clone());
+        (self.phase, self.faults) = (ExecutorWorldPhase::Faults, self.plan.faults.clone());
         (self.stir)(true);
         self.replace_all();
         let end = self.after(self.plan.duration);
-        self.agenda.plan(end, Event::Recovery);
-        for fault in Fault::ALL {
+        self.agenda.plan(end, WorldEvent::Recovery);
+        for fault in ExecutorFault::ALL {
             self.plan_fault(fault);
         }
         for crew in 0..self.crews.len() {
@@ -401,15 +402,18 @@ impl World {
 
     /// Nothing goes wrong from now on.
     fn recover(&mut self) {
-        (self.phase, self.faults) = (Phase::Recovery, Faults::none());
+        (self.phase, self.faults) = (ExecutorWorldPhase::Recovery, ExecutorFaultRates::none());
         (self.stir)(false);
-        let is_fault = |event: &Event| {
-            matches!(event, Event::Fault(_) | Event::Stop { .. } | Event::Think { .. })
+        let is_fault = |event: &WorldEvent| {
+            matches!(
+                event,
+                WorldEvent::Fault(_) | WorldEvent::Stop { .. } | WorldEvent::Think { .. }
+            )
         };
         self.agenda.forget(is_fault);
         for shard in &mut self.shards {
             shard.cut_until = self.now;
-            shard.memory.reads = Reads::Warm;
+            shard.memory.reads = ReadBehavior::Warm;
         }
         // A new executor reads its state anew, which hides what the old one forgot: half of the seeds keep theirs.
         if self.mishap.flips() {

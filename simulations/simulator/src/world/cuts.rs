@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cluster::backup::{Cut, earliest_cut};
+use cluster::backup::{ConsistentCut, earliest_cut};
 use cluster::envelope::Envelope;
 use cluster::record::{Fence, Record, Write};
 use cluster::slots::ShardId;
@@ -24,7 +24,7 @@ const SPREAD_RECORDS: usize = 40;
 /// That of the restored cluster.
 const INCARNATION: u64 = 2;
 
-type Rows = BTreeMap<Bytes, Bytes>;
+type CutRows = BTreeMap<Bytes, Bytes>;
 
 /// The records of all shards in the order of their commits, with only their writes to links.
 #[derive(Default)]
@@ -59,13 +59,13 @@ impl LinkHistory {
         let shards = || (0..).map(ShardId).zip(snapshots);
         let backup: Vec<_> =
             shards().flat_map(|(shard, taken)| self.backup(shard, *taken)).collect();
-        let mut cut = Cut::new(at);
+        let mut cut = ConsistentCut::new(at);
         for (shard, record) in &backup {
             cut.note(*shard, record);
         }
         cut.check()
             .map_err(|link| Oracle::Links.finds(format!("the cut at {at} has a {link:?}")))?;
-        let mut restored = vec![Rows::new(); snapshots.len()];
+        let mut restored = vec![CutRows::new(); snapshots.len()];
         for (shard, record) in backup {
             apply(&mut restored[shard.0 as usize], cut.writes(shard, record, INCARNATION));
         }
@@ -95,7 +95,7 @@ impl LinkHistory {
     /// The snapshot of a shard, and its records since.
     fn backup(&self, shard: ShardId, taken: usize) -> impl Iterator<Item = (ShardId, Record)> {
         let (before, since) = self.0.split_at(taken);
-        let mut rows = Rows::new();
+        let mut rows = CutRows::new();
         apply(&mut rows, of(before, shard).flat_map(|it| it.writes.clone()));
         let writes =
             rows.into_iter().map(|(key, value)| Write { key, value: Some(value) }).collect();
@@ -113,7 +113,7 @@ fn envelope_of(key: &[u8]) -> Option<(ShardId, u64)> {
     storage::outbox_of(key).filter(|_| storage::class_of(key) == Some(Class::Outbox as u8))
 }
 
-fn apply(rows: &mut Rows, writes: impl IntoIterator<Item = Write>) {
+fn apply(rows: &mut CutRows, writes: impl IntoIterator<Item = Write>) {
     for Write { key, value } in writes {
         match value {
             Some(value) => rows.insert(key, value),

@@ -5,28 +5,28 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::{Completion, Fetched, Ledger};
-use cluster::memory::{Fate, MemoryShard, Reads};
+use cluster::ledger::{Completion, FetchResult, Ledger};
+use cluster::memory::{CommitFate, MemoryShard, ReadBehavior};
 use cluster::record::{Fence, Record};
 use cluster::storage;
 use entity::Time;
-use entity::transaction::{Range, Read, Want};
+use entity::transaction::{Range, Read, RowRequest};
 use workload::chance::Rng;
 
-use super::plan::Faults;
+use super::plan::ExecutorFaultRates;
 use super::sabotage::Sabotage;
-use super::watch::Watch;
+use super::watch::RecordChecker;
 
 /// Longest time that a node stands still, in microseconds.
 const STILL_MICROS_MAX: u64 = 1_000_000;
 
 /// A [`MemoryShard`] as one executor sees it in one step.
 #[derive(Debug)]
-pub struct Desk<'a> {
+pub struct FaultyLedger<'a> {
     /// The shard. Reading through a seat borrows it as writing does.
     pub memory: RefCell<&'a mut MemoryShard>,
     /// What is known of its records.
-    pub watch: &'a mut Watch,
+    pub watch: &'a mut RecordChecker,
     /// Whose desk it is.
     pub seat: u32,
     /// Delayed completions.
@@ -38,16 +38,16 @@ pub struct Desk<'a> {
     /// The faults of this shard.
     pub chance: &'a mut Rng,
     /// What goes wrong.
-    pub faults: &'a Faults,
+    pub faults: &'a ExecutorFaultRates,
     /// What is broken on purpose.
     pub sabotage: Sabotage,
     /// Results of this step.
-    pub ends: &'a mut Ends,
+    pub ends: &'a mut StepEffects,
 }
 
 /// What a step leaves behind.
 #[derive(Debug, Default)]
-pub struct Ends {
+pub struct StepEffects {
     /// Completions to deliver later.
     pub late: Vec<(Duration, Completion)>,
     /// Barriers that are asked for later.
@@ -60,16 +60,16 @@ pub struct Ends {
     pub faults: u64,
 }
 
-impl Desk<'_> {
-    fn fate(&mut self) -> Fate {
+impl FaultyLedger<'_> {
+    fn fate(&mut self) -> CommitFate {
         let delay = self.chance.within(1..=20);
         let fates = [
-            (self.faults.record_delay, Fate::Delay(u32::try_from(delay).expect("small"))),
-            (self.faults.commit_unknown, Fate::CommitUnknown),
-            (self.faults.drop_unknown, Fate::DropUnknown),
-            (self.faults.rival, Fate::Rival),
+            (self.faults.record_delay, CommitFate::Delay(u32::try_from(delay).expect("small"))),
+            (self.faults.commit_unknown, CommitFate::CommitUnknown),
+            (self.faults.drop_unknown, CommitFate::DropUnknown),
+            (self.faults.rival, CommitFate::Rival),
         ];
-        let mut drawn = Fate::Commit;
+        let mut drawn = CommitFate::Commit;
         for (odds, fate) in fates {
             if self.chance.hits(odds) {
                 drawn = fate;
@@ -94,9 +94,9 @@ impl Desk<'_> {
 
     /// Reads what is applied now, and delivers it later: records that were handed over before are
     /// perhaps not in it, and those that follow are not.
-    fn read_early(&mut self, ticket: u64, read: impl FnOnce(&dyn Ledger) -> Fetched) {
+    fn read_early(&mut self, ticket: u64, read: impl FnOnce(&dyn Ledger) -> FetchResult) {
         let memory = self.memory.get_mut();
-        let reads = std::mem::replace(&mut memory.reads, Reads::Warm);
+        let reads = std::mem::replace(&mut memory.reads, ReadBehavior::Warm);
         let rows = read(&memory.seat(self.seat));
         memory.reads = reads;
         let delay = self.chance.duration(1..=50_000);
@@ -114,7 +114,7 @@ impl Desk<'_> {
     }
 }
 
-impl Ledger for Desk<'_> {
+impl Ledger for FaultyLedger<'_> {
     fn claim(&mut self) {
         self.ends.is_busy = true;
         self.memory.get_mut().seat(self.seat).claim();
@@ -123,8 +123,8 @@ impl Ledger for Desk<'_> {
     fn commit(&mut self, mut record: Record) {
         self.ends.is_busy = true;
         let fate = self.fate();
-        self.ends.faults += u64::from(fate != Fate::Commit);
-        self.ends.is_delayed |= matches!(fate, Fate::Delay(_));
+        self.ends.faults += u64::from(fate != CommitFate::Commit);
+        self.ends.is_delayed |= matches!(fate, CommitFate::Delay(_));
         self.lose_row(&mut record);
         if self.sabotage == Sabotage::FenceIgnored
             && record.fence.activation < self.watch.last().activation
@@ -157,12 +157,12 @@ impl Ledger for Desk<'_> {
         self.memory.borrow_mut().seat(self.seat).scan(range)
     }
 
-    fn fetch(&mut self, ticket: u64, want: Want) {
+    fn fetch(&mut self, ticket: u64, want: RowRequest) {
         self.ends.is_busy = true;
         if self.chance.hits(self.faults.completed_late) {
             return self.read_early(ticket, |all| match want {
-                Want::Row(key) => Fetched::Row(here(all.get(&key))),
-                Want::Rows(range) => Fetched::Rows(here(all.scan(&range))),
+                RowRequest::Row(key) => FetchResult::Row(here(all.get(&key))),
+                RowRequest::Rows(range) => FetchResult::Rows(here(all.scan(&range))),
             });
         }
         self.memory.get_mut().seat(self.seat).fetch(ticket, want);

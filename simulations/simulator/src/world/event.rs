@@ -8,11 +8,11 @@ use cluster::ledger::Completion;
 use cluster::request::{Answer, Request};
 use entity::Time;
 
-use super::trace::Trace;
+use super::trace::TraceHash;
 
 /// Something that happens at a moment.
 #[derive(Clone, Debug)]
-pub enum Event {
+pub enum WorldEvent {
     /// An executor goes on.
     Step {
         /// Which shard.
@@ -44,7 +44,7 @@ pub enum Event {
         shard: usize,
     },
     /// Something arrives.
-    Arrive(Parcel),
+    Arrive(InFlightMessage),
     /// A client does something next.
     Think {
         /// Which workload.
@@ -60,7 +60,7 @@ pub enum Event {
         attempt: u32,
     },
     /// Something goes wrong.
-    Fault(Fault),
+    Fault(ExecutorFault),
     /// A new executor takes a shard that has none.
     Restart {
         /// Which shard.
@@ -79,7 +79,7 @@ pub enum Event {
 
 /// Something on its way through the network.
 #[derive(Clone, Debug)]
-pub enum Parcel {
+pub enum InFlightMessage {
     /// From a client to a shard.
     Request {
         /// The receiver.
@@ -120,7 +120,7 @@ pub enum Parcel {
 
 /// Something that goes wrong.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Fault {
+pub enum ExecutorFault {
     /// An executor ends without a word.
     Crash,
     /// An executor is replaced and does not know.
@@ -139,20 +139,20 @@ pub enum Fault {
 
 /// What will happen, in order: of what happens at one moment, what was planned first comes first.
 #[derive(Debug, Default)]
-pub struct Agenda {
-    events: BTreeMap<(Time, u64), Event>,
+pub struct EventQueue {
+    events: BTreeMap<(Time, u64), WorldEvent>,
     planned: u64,
 }
 
-impl Agenda {
+impl EventQueue {
     /// Plans something.
-    pub fn plan(&mut self, at: Time, event: Event) {
+    pub fn plan(&mut self, at: Time, event: WorldEvent) {
         self.planned += 1;
         self.events.insert((at, self.planned), event);
     }
 
     /// Takes out what happens next.
-    pub fn take_next(&mut self) -> Option<(Time, Event)> {
+    pub fn take_next(&mut self) -> Option<(Time, WorldEvent)> {
         self.events.pop_first().map(|((at, _), event)| (at, event))
     }
 
@@ -163,14 +163,14 @@ impl Agenda {
     }
 
     /// Forgets events.
-    pub fn forget(&mut self, is_forgotten: impl Fn(&Event) -> bool) {
+    pub fn forget(&mut self, is_forgotten: impl Fn(&WorldEvent) -> bool) {
         self.events.retain(|_, event| !is_forgotten(event));
     }
 }
 
-impl Event {
+impl WorldEvent {
     /// Notes that it happens.
-    pub fn note(&self, now: Time, trace: &mut Trace) {
+    pub fn note(&self, now: Time, trace: &mut TraceHash) {
         match self {
             Self::Step { shard, seat } => {
                 trace.note(now, "step", &[*shard as u64, u64::from(*seat)], &[]);
@@ -201,7 +201,7 @@ impl Event {
     }
 }
 
-impl Parcel {
+impl InFlightMessage {
     /// The shards at its ends: a client is none.
     pub fn ends(&self) -> [Option<usize>; 2] {
         match self {
@@ -213,7 +213,7 @@ impl Parcel {
         }
     }
 
-    fn note(&self, now: Time, trace: &mut Trace) {
+    fn note(&self, now: Time, trace: &mut TraceHash) {
         match self {
             Self::Request { to, ticket, request } => {
                 trace.note(now, "request", &[*to as u64, *ticket], &request.body);

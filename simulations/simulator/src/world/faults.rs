@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use cluster::memory::Reads;
+use cluster::memory::ReadBehavior;
 use workload::chance::Rng;
 
-use super::cluster::{Phase, World};
-use super::event::{Event, Fault};
-use super::plan::{Faults, RESTORE};
+use super::cluster::{ExecutorWorld, ExecutorWorldPhase};
+use super::event::{ExecutorFault, WorldEvent};
+use super::plan::{ExecutorFaultRates, RESTORE};
 use crate::timeline::Colour;
 
-impl Fault {
+impl ExecutorFault {
     /// Every fault that comes by itself.
     pub const ALL: [Self; 7] = [
         Self::Crash,
@@ -48,7 +48,7 @@ impl Fault {
         }
     }
 
-    fn mean(self, faults: &Faults) -> Option<Duration> {
+    fn mean(self, faults: &ExecutorFaultRates) -> Option<Duration> {
         match self {
             Self::Crash => faults.crash,
             Self::Takeover => faults.takeover,
@@ -61,20 +61,20 @@ impl Fault {
     }
 }
 
-impl World {
+impl ExecutorWorld {
     /// Plans when a fault happens next, if it ever does.
-    pub(super) fn plan_fault(&mut self, fault: Fault) {
+    pub(super) fn plan_fault(&mut self, fault: ExecutorFault) {
         let Some(mean) = fault.mean(&self.faults) else { return };
         let mean = u64::try_from(mean.as_micros()).expect("seconds");
         let (name, before) = (fault.class(), self.events.get(fault.class()).copied().unwrap_or(0));
         let mut chance = Rng::of(self.plan.seed, &format!("when: {name} {before}"));
         let at = self.now + chance.duration(mean / 4..=mean * 7 / 4);
-        self.agenda.plan(at, Event::Fault(fault));
+        self.agenda.plan(at, WorldEvent::Fault(fault));
     }
 
     /// Something goes wrong.
-    pub(super) fn go_wrong(&mut self, fault: Fault) {
-        if self.phase != Phase::Faults {
+    pub(super) fn go_wrong(&mut self, fault: ExecutorFault) {
+        if self.phase != ExecutorWorldPhase::Faults {
             return;
         }
         let (name, seed) = (fault.class(), self.plan.seed);
@@ -92,21 +92,22 @@ impl World {
         });
         self.log_fault(format_args!("shard {shard} {}", fault.effect()));
         match fault {
-            Fault::Crash => self.crash(shard),
-            Fault::Takeover => self.take_over(shard),
-            Fault::Cut => {
+            ExecutorFault::Crash => self.crash(shard),
+            ExecutorFault::Takeover => self.take_over(shard),
+            ExecutorFault::Cut => {
                 self.shards[shard].cut_until = self.now + self.mishap.duration(1_000..=5_000_000);
             }
-            Fault::GatewayCrash => {
+            ExecutorFault::GatewayCrash => {
                 let gateway = self.net.index(self.gateways.len());
                 self.crash_gateway(gateway);
             }
-            Fault::Clock => self.move_clock(shard),
-            Fault::Cold => {
-                let reads = if self.mishap.flips() { Reads::Cold } else { Reads::Warm };
+            ExecutorFault::Clock => self.move_clock(shard),
+            ExecutorFault::Cold => {
+                let reads =
+                    if self.mishap.flips() { ReadBehavior::Cold } else { ReadBehavior::Warm };
                 self.shards[shard].memory.reads = reads;
             }
-            Fault::Restore => self.copy_or_restore(),
+            ExecutorFault::Restore => self.copy_or_restore(),
         }
         self.plan_fault(fault);
     }
@@ -116,7 +117,7 @@ impl World {
         self.shards[shard].crash(seat);
         self.look(shard);
         let at = self.now + self.mishap.duration(100..=2_000_000);
-        self.agenda.plan(at, Event::Restart { shard });
+        self.agenda.plan(at, WorldEvent::Restart { shard });
     }
 
     /// Another executor takes the shard; the old one goes on for a while. Half of the time the old one was
@@ -129,7 +130,7 @@ impl World {
         }
         if let Some(seat) = self.shards[shard].newest() {
             let at = self.now + self.mishap.duration(1_000..=3_000_000);
-            self.agenda.plan(at, Event::Stop { shard, seat });
+            self.agenda.plan(at, WorldEvent::Stop { shard, seat });
         }
         if self.mishap.flips() {
             return self.begin(shard);
@@ -139,7 +140,7 @@ impl World {
             life.still_until = until;
         }
         let at = self.now + self.mishap.duration(1_000..=100_000);
-        self.agenda.plan(at, Event::Restart { shard });
+        self.agenda.plan(at, WorldEvent::Restart { shard });
     }
 
     fn move_clock(&mut self, shard: usize) {

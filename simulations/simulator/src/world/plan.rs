@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster::executor::Knobs;
+use cluster::executor::ExecutorLimits;
 use cluster::memory::CompletionOrder;
 use workload::chance::{Odds, Rng};
 
@@ -13,17 +13,17 @@ use crate::scenario::Scenario;
 
 /// Everything that is drawn before anything happens.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct WorldPlan {
     /// The seed.
     pub seed: u64,
     /// How many shards.
     pub shards: u32,
     /// Limits of their executors.
-    pub knobs: Knobs,
+    pub knobs: ExecutorLimits,
     /// How long things go wrong.
     pub duration: Duration,
     /// What goes wrong.
-    pub faults: Faults,
+    pub faults: ExecutorFaultRates,
     /// Commands of one workload while things go wrong, at most.
     pub calls_max: u64,
     /// Commands under an `Idempotency-Key` instead of a name of their gateway.
@@ -38,7 +38,7 @@ pub struct Plan {
 
 /// What goes wrong: a class is off in half of all seeds.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Faults {
+pub struct ExecutorFaultRates {
     /// The classes that happen.
     pub on: BTreeSet<&'static str>,
     /// Messages that are lost.
@@ -79,7 +79,7 @@ pub struct Faults {
     pub restore: Option<Duration>,
 }
 
-impl Plan {
+impl WorldPlan {
     /// Draws the plan of a seed, narrowed to a scenario.
     pub fn draw(seed: u64, scenario: &Scenario, chance: &mut Rng) -> Self {
         let shards = u32::try_from(chance.within(1..=6)).expect("small");
@@ -89,7 +89,7 @@ impl Plan {
             shards: scenario.shards.unwrap_or(shards),
             knobs: knobs(&mut Rng::of(seed, "knobs")),
             duration: Duration::from_millis(scenario.lasting.unwrap_or(millis)),
-            faults: Faults::new(seed, scenario),
+            faults: ExecutorFaultRates::new(seed, scenario),
             calls_max: scenario.fixed.calls(chance.magnitude(20..=240)),
             keyed: scenario.fixed.keyed(*chance.pick(&[
                 Odds::NEVER,
@@ -140,7 +140,7 @@ pub const CLASSES: [&str; 17] = [
 /// A restore loses acknowledged writes, on which most workloads count: only a scenario turns it on.
 pub const RESTORE: &str = "restore";
 
-impl Faults {
+impl ExecutorFaultRates {
     fn new(seed: u64, scenario: &Scenario) -> Self {
         let mut swarm = Rng::of(seed, "swarm");
         let is_on = |class: &&str| {
@@ -200,15 +200,15 @@ impl Faults {
 }
 
 /// Limits, each of them small in half of all seeds.
-fn knobs(chance: &mut Rng) -> Knobs {
-    let usual = Knobs::default();
+fn knobs(chance: &mut Rng) -> ExecutorLimits {
+    let usual = ExecutorLimits::default();
     let mut small = |usual: usize, min: u64, max: u64| {
         let drawn = usize::try_from(chance.magnitude(min..=max)).expect("small");
         if chance.flips() { drawn } else { usual }
     };
     let outbox_bytes_soft = small(usual.outbox_bytes_soft, 256, 65_536);
     let outbox_bytes_hard = outbox_bytes_soft * small(4, 1, 4);
-    let knobs = Knobs {
+    let knobs = ExecutorLimits {
         queue_max: small(usual.queue_max, 2, 64),
         batch_commands_max: small(usual.batch_commands_max, 1, 16),
         batch_bytes: small(usual.batch_bytes, 1, 8_192),
@@ -225,5 +225,8 @@ fn knobs(chance: &mut Rng) -> Knobs {
         load_rows: small(usual.load_rows, 1, 32),
         ..usual
     };
-    Knobs { journal_part_bytes: knobs.load_rows.pow(2).min(usual.journal_part_bytes), ..knobs }
+    ExecutorLimits {
+        journal_part_bytes: knobs.load_rows.pow(2).min(usual.journal_part_bytes),
+        ..knobs
+    }
 }

@@ -4,10 +4,10 @@ use std::any::Any;
 
 use workload::View;
 
-use super::cluster::{Phase, World};
+use super::cluster::{ExecutorWorld, ExecutorWorldPhase};
 use crate::finding::Oracle;
 
-impl World {
+impl ExecutorWorld {
     /// Runs the workloads under faults, lets the cluster settle, and checks it.
     pub fn live(&mut self) {
         if self.crews.is_empty() {
@@ -31,7 +31,7 @@ impl World {
             self.blame(Oracle::Settling.finds(format!("it has not settled: {unsettled}")));
         }
         if self.violation.is_none() {
-            debug_assert_eq!(self.phase, Phase::Recovery, "faults end");
+            debug_assert_eq!(self.phase, ExecutorWorldPhase::Recovery, "faults end");
             self.check();
         }
     }

@@ -6,14 +6,14 @@ use std::time::Duration;
 use entity::registry::Registry;
 
 use super::watch::AllowsDeadLetters;
-use crate::crew::Crew;
+use crate::crew::WorkloadDriver;
 
 /// The code under test, and its load.
-pub struct Subject {
+pub struct SystemUnderTest {
     /// The kinds of entities.
     pub registry: Arc<Registry>,
     /// The workloads.
-    pub crews: Vec<Crew>,
+    pub crews: Vec<WorkloadDriver>,
     /// All other dead letters are violations.
     pub allows_dead_letters: AllowsDeadLetters,
     /// Turns fault injection within the program on or off.
@@ -22,7 +22,7 @@ pub struct Subject {
 
 /// How a run is looked at. Whatever is seen of it, what happens is the same.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Look {
+pub struct ObservationOptions {
     /// Everything that happens is printed.
     pub is_printed: bool,
     /// It ends at this moment, if it has not before.

@@ -3,27 +3,27 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 
-use cluster::executor::{Executor, Input, Output, Setup};
+use cluster::executor::{Executor, ExecutorInput, ExecutorOutput, ExecutorSetup};
 use cluster::ledger::Completion;
 use cluster::memory::MemoryShard;
 use cluster::request::{Answer, Request, RequestId, Verb};
 use entity::Time;
 use workload::chance::Rng;
 
-use super::desk::{Desk, Ends};
-use super::plan::Faults;
+use super::desk::{FaultyLedger, StepEffects};
+use super::plan::ExecutorFaultRates;
 use super::sabotage::Sabotage;
-use super::watch::{CommandName, Watch};
+use super::watch::{CommandName, RecordChecker};
 use crate::finding::Finding;
 
 /// A shard: its history and its executors.
-pub struct Shard {
+pub struct SimulatedShard {
     /// The history.
     pub memory: MemoryShard,
     /// Executors: the newest last. Those before it do not know that they have lost the shard.
-    pub lives: Vec<Life>,
+    pub lives: Vec<ExecutorIncarnation>,
     /// What is known of its records.
-    pub watch: Watch,
+    pub watch: RecordChecker,
     /// Until when nothing reaches or leaves it.
     pub cut_until: Time,
     chance: Rng,
@@ -31,7 +31,7 @@ pub struct Shard {
 }
 
 /// One life of a shard's executor.
-pub struct Life {
+pub struct ExecutorIncarnation {
     /// Its seat at the ledger.
     pub seat: u32,
     /// Its executor.
@@ -50,7 +50,7 @@ pub struct Life {
     attempts: BTreeMap<u64, CommandName>,
 }
 
-impl Shard {
+impl SimulatedShard {
     /// An empty shard.
     pub fn new(seed: u64, number: usize) -> Self {
         let mut memory = MemoryShard::new();
@@ -58,7 +58,7 @@ impl Shard {
         Self {
             memory,
             lives: Vec::new(),
-            watch: Watch::default(),
+            watch: RecordChecker::default(),
             cut_until: Time::default(),
             chance: Rng::of(seed, &format!("shard {number}")),
             seats: 0,
@@ -66,9 +66,9 @@ impl Shard {
     }
 
     /// Begins a new life, and yields its seat.
-    pub fn begin(&mut self, setup: Setup, clock_micros: i64) -> u32 {
+    pub fn begin(&mut self, setup: ExecutorSetup, clock_micros: i64) -> u32 {
         self.seats += 1;
-        self.lives.push(Life {
+        self.lives.push(ExecutorIncarnation {
             seat: self.seats,
             executor: Executor::new(setup),
             clock_micros,
@@ -90,7 +90,7 @@ impl Shard {
     }
 
     /// Finds a life.
-    pub fn life(&mut self, seat: u32) -> Option<&mut Life> {
+    pub fn life(&mut self, seat: u32) -> Option<&mut ExecutorIncarnation> {
         self.lives.iter_mut().find(|life| life.seat == seat)
     }
 
@@ -111,15 +111,15 @@ impl Shard {
         &mut self,
         seat: u32,
         now: Time,
-        faults: &Faults,
+        faults: &ExecutorFaultRates,
         sabotage: Sabotage,
-    ) -> (Vec<Output>, Ends) {
-        let mut ends = Ends::default();
+    ) -> (Vec<ExecutorOutput>, StepEffects) {
+        let mut ends = StepEffects::default();
         let Self { memory, lives, watch, chance, .. } = self;
         let Some(life) = lives.iter_mut().find(|life| life.seat == seat) else {
             return (Vec::new(), ends);
         };
-        let mut desk = Desk {
+        let mut desk = FaultyLedger {
             memory: RefCell::new(memory),
             watch,
             seat,
@@ -145,7 +145,7 @@ impl Shard {
             life.attempts.insert(ticket, (sender, number));
             watch.retract((sender, number), life.executor.status().activation);
         }
-        life.executor.input(Input::Request { ticket, request });
+        life.executor.input(ExecutorInput::Request { ticket, request });
     }
 
     /// Notes what an executor says to a client.
@@ -164,7 +164,7 @@ impl Shard {
     }
 }
 
-impl Life {
+impl ExecutorIncarnation {
     /// When it wants to step again, by the clock of the world.
     pub fn wants_step(&self, now: Time) -> Option<Time> {
         /// What a step takes.

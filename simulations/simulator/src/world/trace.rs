@@ -6,7 +6,7 @@ use entity::Time;
 
 /// A rolling hash of 128 bits over every event and every output.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Trace {
+pub struct TraceHash {
     lanes: [u64; 2],
     /// Whether everything is also printed.
     is_printed: bool,
@@ -14,7 +14,7 @@ pub struct Trace {
 
 const MULTIPLIERS: [u64; 2] = [0x0000_0100_0000_01B3, 0xC6A4_A793_5BD1_E995];
 
-impl Trace {
+impl TraceHash {
     /// Nothing has happened.
     pub fn new(is_printed: bool) -> Self {
         Self { lanes: [0xCBF2_9CE4_8422_2325, 0x2545_F491_4F6C_DD1D], is_printed }
@@ -49,14 +49,14 @@ impl Trace {
     }
 }
 
-impl fmt::Display for Trace {
+impl fmt::Display for TraceHash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}{:016x}", self.lanes[0], self.lanes[1])
     }
 }
 
 #[expect(clippy::print_stdout, reason = "whoever asks for a trace wants to read it")]
-fn print(now: Time, what: &str, numbers: &[u64], bytes: &[u8], trace: &Trace) {
+fn print(now: Time, what: &str, numbers: &[u64], bytes: &[u8], trace: &TraceHash) {
     let text = String::from_utf8_lossy(bytes);
     let text: String = text.chars().filter(char::is_ascii_graphic).take(40).collect();
     println!("{now} {what} {numbers:?} {}B {text} {trace}", bytes.len());

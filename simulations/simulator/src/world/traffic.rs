@@ -1,14 +1,14 @@
 //! Requests, answers and envelopes on their way.
 
-use cluster::executor::Input;
+use cluster::executor::ExecutorInput;
 use workload::chance::Odds;
 
-use super::cluster::{World, shard_id};
-use super::event::{Event, Parcel};
+use super::cluster::{ExecutorWorld, shard_id};
+use super::event::{InFlightMessage, WorldEvent};
 
-impl World {
+impl ExecutorWorld {
     /// Sends something: it arrives never, once or twice, sooner or later.
-    pub(super) fn send(&mut self, parcel: &Parcel) {
+    pub(super) fn send(&mut self, parcel: &InFlightMessage) {
         let mut ends = parcel.ends().into_iter().flatten();
         let is_cut = ends.any(|end| self.shards[end].cut_until > self.now);
         let is_lost = self.net.hits(self.faults.loss);
@@ -20,30 +20,32 @@ impl World {
             let longest = if is_late { 30_000_000 } else { self.faults.delay_micros };
             let at = self.now + self.net.duration(50..=50 + longest);
             if !is_cut && !is_lost {
-                self.agenda.plan(at, Event::Arrive(parcel.clone()));
+                self.agenda.plan(at, WorldEvent::Arrive(parcel.clone()));
             }
         }
     }
 
     /// Something arrives.
-    pub(super) fn arrive(&mut self, parcel: Parcel) {
+    pub(super) fn arrive(&mut self, parcel: InFlightMessage) {
         match parcel {
-            Parcel::Request { to, ticket, request } => {
+            InFlightMessage::Request { to, ticket, request } => {
                 if let Some(seat) = self.addressee(to) {
                     self.shards[to].request(seat, ticket, request);
                     self.step_soon(to);
                 }
             }
-            Parcel::Envelope { to, envelope, .. } => self.input(to, Input::Envelope(envelope)),
-            Parcel::Acknowledged { from, to, number } => {
-                let by = shard_id(from);
-                self.input(to, Input::Acknowledged { incarnation: 1, by, number });
+            InFlightMessage::Envelope { to, envelope, .. } => {
+                self.input(to, ExecutorInput::Envelope(envelope));
             }
-            Parcel::Answer { ticket, answer, .. } => self.learn(ticket, answer),
+            InFlightMessage::Acknowledged { from, to, number } => {
+                let by = shard_id(from);
+                self.input(to, ExecutorInput::Acknowledged { incarnation: 1, by, number });
+            }
+            InFlightMessage::Answer { ticket, answer, .. } => self.learn(ticket, answer),
         }
     }
 
-    fn input(&mut self, shard: usize, input: Input) {
+    fn input(&mut self, shard: usize, input: ExecutorInput) {
         let seat = self.addressee(shard);
         if let Some(life) = seat.and_then(|seat| self.shards[shard].life(seat)) {
             life.executor.input(input);

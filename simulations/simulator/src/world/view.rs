@@ -5,11 +5,11 @@ use entity::Time;
 use entity::registry::Outcome;
 use workload::{Asked, Call};
 
-use super::cluster::World;
-use super::desk::Ends;
+use super::cluster::ExecutorWorld;
+use super::desk::StepEffects;
 use super::sabotage::Sabotage;
 
-impl Asked for World {
+impl Asked for ExecutorWorld {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         let shard = self.directory.shard_for(&call.to).ok_or("there is no such shard")?.0 as usize;
         let mut answer = self.ask(shard, &call)?;
@@ -36,7 +36,7 @@ impl Asked for World {
     }
 }
 
-impl World {
+impl ExecutorWorld {
     fn ask(&mut self, number: usize, call: &Call) -> Result<Answer, String> {
         /// Far more than taking over and a query take.
         const STEPS_MAX: usize = 10_000;
@@ -53,9 +53,9 @@ impl World {
         let (verb, trace) = (Verb::Query, Trace::default());
         shard.request(seat, 0, Request { to, caller, verb, tag, body, trace });
         for _ in 0..STEPS_MAX {
-            let (outputs, Ends { .. }) = shard.step(seat, now, faults, Sabotage::None);
+            let (outputs, StepEffects { .. }) = shard.step(seat, now, faults, Sabotage::None);
             for output in outputs {
-                if let cluster::executor::Output::Answer { answer, .. } = output {
+                if let cluster::executor::ExecutorOutput::Answer { answer, .. } = output {
                     self.log_runs(number, seat);
                     return Ok(answer);
                 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use cluster::envelope::DeadLetter;
 use cluster::record::{Fence, Record, Write};
-use cluster::reply::Reply;
+use cluster::reply::InternalReply;
 use cluster::slots::ShardId;
 use cluster::storage::{self, Class};
 use entity::limits::RECORD_BYTES_MAX;
@@ -21,7 +21,7 @@ pub type AllowsDeadLetters = fn(u16) -> bool;
 
 /// What is known of the records of a shard.
 #[derive(Clone, Debug, Default)]
-pub struct Watch {
+pub struct RecordChecker {
     last: Fence,
     time: Time,
     /// Which activation executed each command.
@@ -36,15 +36,15 @@ pub struct Watch {
     sent: BTreeMap<ShardId, u64>,
     /// When each envelope was sent: receiver, number.
     sent_at: BTreeMap<(ShardId, u64), Time>,
-    /// Envelopes that records handled, at least in part, since the last call of [`Watch::take_arrivals`].
-    arrivals: Vec<Arrival>,
+    /// Envelopes that records handled, at least in part, since the last call of [`RecordChecker::take_arrivals`].
+    arrivals: Vec<EnvelopeHandling>,
     /// How far the link from each shard has been handled.
     handled: BTreeMap<ShardId, LinkIn>,
 }
 
 /// A record that handles an envelope, at least in part.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Arrival {
+pub struct EnvelopeHandling {
     /// The sender.
     pub from: ShardId,
     /// Number of the envelope.
@@ -61,7 +61,7 @@ pub(super) struct LinkIn {
     messages: u64,
 }
 
-impl Watch {
+impl RecordChecker {
     /// The newest fence.
     pub fn last(&self) -> Fence {
         self.last
@@ -88,7 +88,7 @@ impl Watch {
     }
 
     /// Which envelopes were handled since the last call.
-    pub fn take_arrivals(&mut self) -> Vec<Arrival> {
+    pub fn take_arrivals(&mut self) -> Vec<EnvelopeHandling> {
         std::mem::take(&mut self.arrivals)
     }
 
@@ -152,7 +152,8 @@ impl Watch {
         if is_reply && !self.replies.insert((key.clone(), value.clone())) {
             Ok(())
         } else if is(Class::RepliesInside) {
-            let mut replies = Reply::all_of(value).ok_or_else(|| unreadable(key))?.into_iter();
+            let mut replies =
+                InternalReply::all_of(value).ok_or_else(|| unreadable(key))?.into_iter();
             replies.try_for_each(|it| self.execute((it.sender, it.number), fence.activation))
         } else if is(Class::ReplyOutside) {
             let is_new = self.keys.insert(key.clone());
@@ -169,7 +170,7 @@ impl Watch {
             let from = storage::link_of(key).ok_or_else(|| unreadable(key))?;
             let position = LinkIn::decode(value).or(Err(unreadable(key)))?;
             let number = position.handled + u64::from(position.messages > 0);
-            self.arrivals.push(Arrival { from, number, at: self.time });
+            self.arrivals.push(EnvelopeHandling { from, number, at: self.time });
             let before = self.handled.insert(from, position);
             let rises = before.is_none_or(|before| before < position);
             Oracle::Links.checks(rises, || {

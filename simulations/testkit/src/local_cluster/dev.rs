@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-use crate::local_cluster::{Node, Ports, Process, command};
+use crate::local_cluster::{NodeFlags, OwnedProcess, ReservedPorts, command};
 
 /// The file with the standard output of `roost dev`.
 const OUTPUT: &str = "dev.out";
@@ -19,9 +19,9 @@ const OUTPUT: &str = "dev.out";
 #[derive(Debug)]
 pub struct DevCluster {
     /// The process of `roost dev`.
-    pub supervisor: Process,
+    pub supervisor: OwnedProcess,
     /// The nodes by name, as of the last [poll](Self::poll). Remove one that ends, to wait for its restart.
-    pub nodes: BTreeMap<String, Member>,
+    pub nodes: BTreeMap<String, DevNode>,
     /// The addresses at which the nodes reach each other.
     pub peers: Vec<SocketAddr>,
     /// The lines that `roost dev` had printed at the last poll.
@@ -30,12 +30,12 @@ pub struct DevCluster {
     pub folder: PathBuf,
     program: PathBuf,
     command: Command,
-    ports: Ports,
+    ports: ReservedPorts,
 }
 
 /// A node of a [`DevCluster`].
 #[derive(Debug)]
-pub struct Member {
+pub struct DevNode {
     /// The process id.
     pub pid: Pid,
     /// The URL for clients. It changes with each restart.
@@ -50,7 +50,7 @@ impl DevCluster {
         count: usize,
         configure: impl FnOnce(&mut Command),
     ) -> io::Result<Self> {
-        let mut ports = Ports::default();
+        let mut ports = ReservedPorts::default();
         let peers = (0..count).map(|_| ports.reserve()).collect::<io::Result<Vec<_>>>()?;
         let quoted: Vec<_> = peers.iter().map(|it| format!("\"{it}\"")).collect();
         fs::write(folder.join("places.json"), format!("{{\"nodes\": [{}]}}", quoted.join(",")))?;
@@ -92,13 +92,18 @@ impl DevCluster {
     }
 
     /// Starts one more node with the same variables, outside of `roost dev`. Returns it with its URL.
-    pub fn join(&mut self, name: &str, data: &str, log: &Path) -> io::Result<(Process, String)> {
+    pub fn join(
+        &mut self,
+        name: &str,
+        data: &str,
+        log: &Path,
+    ) -> io::Result<(OwnedProcess, String)> {
         let (bind, listen) = (self.ports.reserve()?, self.ports.reserve()?);
         let (data, mut roost) = (&self.folder.join(data), command(&self.program));
-        Node { name, data, peers: &self.peers, bind, listen }.configure(&mut roost);
+        NodeFlags { name, data, peers: &self.peers, bind, listen }.configure(&mut roost);
         roost.args(["--cluster", "dev", "--advertise", &bind.to_string()]);
         roost.envs(self.command.get_envs().filter_map(|(name, value)| Some((name, value?))));
-        Ok((Process::start(&mut roost, log)?, format!("http://{listen}")))
+        Ok((OwnedProcess::start(&mut roost, log)?, format!("http://{listen}")))
     }
 
     /// Shuts all nodes down, paused ones too, and waits for that.
@@ -118,15 +123,15 @@ impl Drop for DevCluster {
     }
 }
 
-fn spawn(command: &mut Command, folder: &Path) -> io::Result<Process> {
-    command.stdout(File::create(folder.join(OUTPUT))?).spawn().map(Process)
+fn spawn(command: &mut Command, folder: &Path) -> io::Result<OwnedProcess> {
+    command.stdout(File::create(folder.join(OUTPUT))?).spawn().map(OwnedProcess)
 }
 
 /// Parses `n1: URL, process PID, …` and `n1 is back as process PID: URL`.
-fn member(line: &str) -> Option<(String, Member)> {
+fn member(line: &str) -> Option<(String, DevNode)> {
     let mut words = line.split_whitespace().map(|it| it.trim_end_matches([',', ':']));
     let name = words.next()?.to_owned();
     let url = words.clone().find(|it| it.starts_with("http://"))?.to_owned();
     let pid = Pid::from_raw(words.skip_while(|it| *it != "process").nth(1)?.parse().ok()?)?;
-    Some((name, Member { pid, url }))
+    Some((name, DevNode { pid, url }))
 }

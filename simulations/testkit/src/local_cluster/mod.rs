@@ -10,8 +10,8 @@ mod node;
 mod ports;
 mod process;
 
-pub use dev::{DevCluster, Member};
-pub use node::{Node, SMALL};
-pub use ports::Ports;
-pub use process::{Process, command, memory_bytes};
+pub use dev::{DevCluster, DevNode};
+pub use node::{NodeFlags, SMALL};
+pub use ports::ReservedPorts;
+pub use process::{OwnedProcess, command, memory_bytes};
 pub use rustix::process::{Pid, Signal};

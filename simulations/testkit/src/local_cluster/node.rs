@@ -14,7 +14,7 @@ pub const SMALL: [(&str, &str); 4] = [
 
 /// The flags that every node needs.
 #[derive(Debug)]
-pub struct Node<'a> {
+pub struct NodeFlags<'a> {
     /// The name of the node.
     pub name: &'a str,
     /// The data folder. The file `secret` is beside it.
@@ -27,7 +27,7 @@ pub struct Node<'a> {
     pub listen: SocketAddr,
 }
 
-impl Node<'_> {
+impl NodeFlags<'_> {
     /// Makes a command of `roost` run this node, until its input is closed.
     pub fn configure(&self, roost: &mut Command) {
         let peers: Vec<_> = self.peers.iter().map(ToString::to_string).collect();

@@ -9,9 +9,9 @@ const RANGE: Range<u16> = 12_000..16_000;
 
 /// Reserved ports. Each is even, and a socket on the next one locks it against all processes until this is dropped.
 #[derive(Debug, Default)]
-pub struct Ports(Vec<UdpSocket>);
+pub struct ReservedPorts(Vec<UdpSocket>);
 
-impl Ports {
+impl ReservedPorts {
     /// Reserves one more port, for TCP and UDP.
     pub fn reserve(&mut self) -> io::Result<SocketAddr> {
         for port in RANGE.step_by(2) {

@@ -28,9 +28,9 @@ pub fn command(program: impl AsRef<OsStr>) -> Command {
 
 /// A child process that is killed when it is dropped.
 #[derive(Debug)]
-pub struct Process(pub Child);
+pub struct OwnedProcess(pub Child);
 
-impl Process {
+impl OwnedProcess {
     /// Starts a command that appends its output to a log. Its input stays open, as `roost node --leashed` needs it.
     pub fn start(command: &mut Command, log: &Path) -> io::Result<Self> {
         let log = File::options().create(true).append(true).open(log)?;
@@ -59,7 +59,7 @@ impl Process {
     }
 }
 
-impl Drop for Process {
+impl Drop for OwnedProcess {
     fn drop(&mut self) {
         // It may have ended already.
         self.0.kill().and_then(|()| self.0.wait()).ok();

@@ -37,7 +37,7 @@ pub enum Observed<R> {
 
 /// An operation of a history.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Place(usize);
+pub struct OperationIndex(usize);
 
 impl<S: Specification> Default for History<S> {
     fn default() -> Self {
@@ -47,14 +47,14 @@ impl<S: Specification> Default for History<S> {
 
 impl<S: Specification> History<S> {
     /// Records the start of an operation.
-    pub fn begin(&mut self, client: usize, asked: S::Operation) -> Place {
+    pub fn begin(&mut self, client: usize, asked: S::Operation) -> OperationIndex {
         self.moment += 1;
         self.operations.push(Operation { client, asked, begun: self.moment, told: None });
-        Place(self.operations.len() - 1)
+        OperationIndex(self.operations.len() - 1)
     }
 
     /// Records an answer. An operation without one stays in doubt, and never ends.
-    pub fn end(&mut self, place: Place, told: Observed<S::Reply>) {
+    pub fn end(&mut self, place: OperationIndex, told: Observed<S::Reply>) {
         self.moment += 1;
         self.operations[place.0].told = Some((self.moment, told));
     }

@@ -7,7 +7,7 @@ use std::fmt;
 
 use super::history::{History, Operation};
 use super::places::PLACES_MAX;
-use super::search::{Search, Stuck};
+use super::search::{LinearizationSearch, SearchAbort};
 use super::specification::Specification;
 
 /// Most operations of a history that is checked.
@@ -23,19 +23,19 @@ const GUESSES_MAX: usize = 1_000_000;
 
 /// Why a history is not found to be in order.
 #[derive(Debug)]
-pub enum Fault<S: Specification> {
+pub enum LinearizabilityError<S: Specification> {
     /// There are more than [`OPERATIONS_MAX`] operations, or more than [`CONCURRENT_MAX`] at once.
     TooLarge,
     /// The search was given up.
     Undecided,
     /// No order explains these.
-    Unordered(Window<S>),
+    Unordered(ViolationWindow<S>),
 }
 
 /// Operations that no order explains. Mostly, if any of them had not been answered, some order would:
 /// of a large history there may be more.
 #[derive(Debug)]
-pub struct Window<S: Specification> {
+pub struct ViolationWindow<S: Specification> {
     /// What the thing was before all operations.
     pub first: S::State,
     /// In the order of asking.
@@ -48,17 +48,22 @@ pub struct Window<S: Specification> {
 ///
 /// # Errors
 ///
-/// [`Fault`]
-pub fn check<S: Specification>(first: &S::State, history: &History<S>) -> Result<(), Fault<S>> {
+/// [`LinearizabilityError`]
+pub fn check<S: Specification>(
+    first: &S::State,
+    history: &History<S>,
+) -> Result<(), LinearizabilityError<S>> {
     let operations = history.operations();
     if operations.len() > OPERATIONS_MAX || concurrent(operations) > CONCURRENT_MAX {
-        return Err(Fault::TooLarge);
+        return Err(LinearizabilityError::TooLarge);
     }
     let mut left = GUESSES_MAX;
-    match Search::new(operations, &mut left).run(first) {
+    match LinearizationSearch::new(operations, &mut left).run(first) {
         Ok(()) => Ok(()),
-        Err(Stuck::Undecided) => Err(Fault::Undecided),
-        Err(Stuck::At(place)) => Err(Fault::Unordered(window(first, operations, place))),
+        Err(SearchAbort::Undecided) => Err(LinearizabilityError::Undecided),
+        Err(SearchAbort::At(place)) => {
+            Err(LinearizabilityError::Unordered(window(first, operations, place)))
+        }
     }
 }
 
@@ -77,7 +82,7 @@ fn window<S: Specification>(
     first: &S::State,
     operations: &[Operation<S>],
     place: usize,
-) -> Window<S> {
+) -> ViolationWindow<S> {
     let end = operations[place].ended().unwrap_or(u64::MAX);
     let until = operations.iter().filter(|it| it.begun < end).cloned();
     let mut all: Vec<Operation<S>> = until.collect();
@@ -92,17 +97,18 @@ fn window<S: Specification>(
             for it in fewer.iter_mut().skip(from).take(count) {
                 it.told = None;
             }
-            if let Err(Stuck::At(_)) = Search::new(&fewer, &mut left).run(first) {
+            if let Err(SearchAbort::At(_)) = LinearizationSearch::new(&fewer, &mut left).run(first)
+            {
                 all = fewer;
             }
         }
     }
     let others = all.iter().filter(|it| it.told.is_none()).count();
     all.retain(|it| it.told.is_some());
-    Window { first: first.clone(), operations: all, others }
+    ViolationWindow { first: first.clone(), operations: all, others }
 }
 
-impl<S: Specification> fmt::Display for Fault<S> {
+impl<S: Specification> fmt::Display for LinearizabilityError<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::TooLarge => write!(f, "the history is larger than what is checked"),
@@ -112,7 +118,7 @@ impl<S: Specification> fmt::Display for Fault<S> {
     }
 }
 
-impl<S: Specification> fmt::Display for Window<S> {
+impl<S: Specification> fmt::Display for ViolationWindow<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { first, operations, others } = self;
         write!(f, "no order from {first:?} on explains")?;
@@ -127,33 +133,33 @@ impl<S: Specification> fmt::Display for Window<S> {
 mod tests {
     use super::*;
     use crate::oracles::history::Observed;
-    use crate::oracles::register::{Asked, Register, Said};
+    use crate::oracles::register::{Register, RegisterReply, RegisterRequest};
 
     /// Clients that each do one thing after the other.
     #[derive(Default)]
     struct Script(History<Register>);
 
     impl Script {
-        fn does(mut self, asked: Asked, said: Said) -> Self {
+        fn does(mut self, asked: RegisterRequest, said: RegisterReply) -> Self {
             let place = self.0.begin(1, asked);
             self.0.end(place, Observed::Reply(said));
             self
         }
 
         fn reads(self, value: u64) -> Self {
-            self.does(Asked::Read, Said::Value(value))
+            self.does(RegisterRequest::Read, RegisterReply::Value(value))
         }
 
         fn writes(self, value: u64) -> Self {
-            self.does(Asked::Write(value), Said::Done)
+            self.does(RegisterRequest::Write(value), RegisterReply::Done)
         }
 
         fn may_write(mut self, value: u64) -> Self {
-            self.0.begin(2, Asked::Write(value));
+            self.0.begin(2, RegisterRequest::Write(value));
             self
         }
 
-        fn check(&self) -> Result<(), Fault<Register>> {
+        fn check(&self) -> Result<(), LinearizabilityError<Register>> {
             check(&0, &self.0)
         }
     }
@@ -171,10 +177,15 @@ mod tests {
     fn a_window_holds_what_contradicts_itself() {
         let noise = (10..40).fold(Script::default(), |it, value| it.writes(value).reads(value));
         let stale = noise.may_write(3).writes(1).reads(1).writes(2).reads(1).writes(4);
-        let Err(Fault::Unordered(window)) = stale.check() else { panic!("nothing is wrong") };
+        let Err(LinearizabilityError::Unordered(window)) = stale.check() else {
+            panic!("nothing is wrong")
+        };
         let asked: Vec<_> = window.operations.iter().map(|it| it.asked).collect();
         // The evidence of an earlier 1 may be its write, or a read of it.
-        assert_eq!((asked.len(), &asked[1..]), (3, &[Asked::Write(2), Asked::Read][..]));
+        assert_eq!(
+            (asked.len(), &asked[1..]),
+            (3, &[RegisterRequest::Write(2), RegisterRequest::Read][..])
+        );
         let text = window.to_string();
         assert!(text.starts_with("no order from 0 on explains\n  client 1 from "), "{text}");
         assert!(text.ends_with("Read came to Value(1)\n  whatever became of 62 others"), "{text}");
@@ -184,14 +195,14 @@ mod tests {
     fn what_is_too_large_is_not_checked() {
         let of = |count: usize| (0..count).fold(Script::default(), |it, _| it.reads(0));
         assert!(of(OPERATIONS_MAX).check().is_ok());
-        assert!(matches!(of(OPERATIONS_MAX + 1).check(), Err(Fault::TooLarge)));
+        assert!(matches!(of(OPERATIONS_MAX + 1).check(), Err(LinearizabilityError::TooLarge)));
         let mut history = History::<Register>::default();
         let places: Vec<_> =
-            (0..=CONCURRENT_MAX).map(|it| history.begin(it, Asked::Read)).collect();
+            (0..=CONCURRENT_MAX).map(|it| history.begin(it, RegisterRequest::Read)).collect();
         assert!(check(&0, &history).is_ok(), "nobody was told");
         for place in places {
-            history.end(place, Observed::Reply(Said::Value(0)));
+            history.end(place, Observed::Reply(RegisterReply::Value(0)));
         }
-        assert!(matches!(check(&0, &history), Err(Fault::TooLarge)));
+        assert!(matches!(check(&0, &history), Err(LinearizabilityError::TooLarge)));
     }
 }

@@ -5,9 +5,9 @@ pub(super) const PLACES_MAX: usize = 256;
 
 /// A set of operations, by their places.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) struct Places([u64; PLACES_MAX / 64]);
+pub(super) struct OperationSet([u64; PLACES_MAX / 64]);
 
-impl Places {
+impl OperationSet {
     pub(super) fn contains(&self, place: usize) -> bool {
         self.0[place / 64] & bit(place) != 0
     }
@@ -40,7 +40,7 @@ mod tests {
 
     #[test]
     fn sets_hold_what_was_put_in() {
-        let few = Places::default().with(0).with(63);
+        let few = OperationSet::default().with(0).with(63);
         let many = few.with(64).with(PLACES_MAX - 1);
         assert!(few.are_among(&many) && !many.are_among(&few));
         assert!(many.contains(PLACES_MAX - 1) && !few.contains(64) && !few.contains(1));

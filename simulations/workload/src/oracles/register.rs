@@ -8,7 +8,7 @@ pub enum Register {}
 
 /// What a register can be asked.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Asked {
+pub enum RegisterRequest {
     /// Its value.
     Read,
     /// To have this value.
@@ -24,7 +24,7 @@ pub enum Asked {
 
 /// What a register replies.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Said {
+pub enum RegisterReply {
     /// It has this value.
     Value(u64),
     /// It was written.
@@ -33,20 +33,20 @@ pub enum Said {
 
 impl Specification for Register {
     type State = u64;
-    type Operation = Asked;
-    type Reply = Said;
+    type Operation = RegisterRequest;
+    type Reply = RegisterReply;
 
-    fn is_read(asked: &Asked) -> bool {
-        matches!(asked, Asked::Read)
+    fn is_read(asked: &RegisterRequest) -> bool {
+        matches!(asked, RegisterRequest::Read)
     }
 
-    fn apply(value: &mut u64, asked: &Asked) -> Option<Said> {
+    fn apply(value: &mut u64, asked: &RegisterRequest) -> Option<RegisterReply> {
         match *asked {
-            Asked::Read => return Some(Said::Value(*value)),
-            Asked::Write(written) => *value = written,
-            Asked::Swap { from, .. } if from != *value => return None,
-            Asked::Swap { to, .. } => *value = to,
+            RegisterRequest::Read => return Some(RegisterReply::Value(*value)),
+            RegisterRequest::Write(written) => *value = written,
+            RegisterRequest::Swap { from, .. } if from != *value => return None,
+            RegisterRequest::Swap { to, .. } => *value = to,
         }
-        Some(Said::Done)
+        Some(RegisterReply::Done)
     }
 }

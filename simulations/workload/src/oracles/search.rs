@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::history::{Observed, Operation};
-use super::places::Places;
+use super::places::OperationSet;
 use super::specification::Specification;
 
 /// How a search ended before its end.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Stuck {
+pub(super) enum SearchAbort {
     /// No order of earlier operations explains this operation's answer.
     At(usize),
     /// There are too many guesses.
@@ -20,22 +20,22 @@ pub(super) enum Stuck {
 }
 
 /// What may have been done so far.
-struct Guess<S: Specification> {
+struct SearchCandidate<S: Specification> {
     state: S::State,
     /// Operations that took effect and will be answered later.
-    done: Places,
+    done: OperationSet,
     /// Operations that took effect and will never be answered.
-    doubted: Places,
+    doubted: OperationSet,
 }
 
 /// Guesses without those that are no better than another one. An unanswered operation might as well
 /// take effect later: of two guesses that are equal otherwise, the one is better that assumes less.
-struct Guesses<S: Specification> {
-    doubted: BTreeMap<(Places, S::State), Vec<Places>>,
+struct CandidateSet<S: Specification> {
+    doubted: BTreeMap<(OperationSet, S::State), Vec<OperationSet>>,
 }
 
 /// A search in the operations of a history, which are in the order of asking.
-pub(super) struct Search<'a, S: Specification> {
+pub(super) struct LinearizationSearch<'a, S: Specification> {
     operations: &'a [Operation<S>],
     /// Operations in progress.
     open: Vec<usize>,
@@ -43,21 +43,21 @@ pub(super) struct Search<'a, S: Specification> {
     left: &'a mut usize,
 }
 
-impl<'a, S: Specification> Search<'a, S> {
+impl<'a, S: Specification> LinearizationSearch<'a, S> {
     /// A search that takes its guesses from those that are `left`.
     pub(super) fn new(operations: &'a [Operation<S>], left: &'a mut usize) -> Self {
         Self { operations, open: Vec::new(), left }
     }
 
     /// Looks for an order from a first state on.
-    pub(super) fn run(mut self, first: &S::State) -> Result<(), Stuck> {
-        let empty = Places::default();
-        let mut alive = vec![Guess { state: first.clone(), done: empty, doubted: empty }];
+    pub(super) fn run(mut self, first: &S::State) -> Result<(), SearchAbort> {
+        let empty = OperationSet::default();
+        let mut alive = vec![SearchCandidate { state: first.clone(), done: empty, doubted: empty }];
         for (_, place, is_end) in moments(self.operations) {
             if is_end {
                 alive = self.pass(alive, place)?;
                 if alive.is_empty() {
-                    return Err(Stuck::At(place));
+                    return Err(SearchAbort::At(place));
                 }
                 self.open.retain(|it| *it != place);
             } else {
@@ -68,14 +68,18 @@ impl<'a, S: Specification> Search<'a, S> {
     }
 
     /// Guesses after an operation has taken effect, from those before its answer.
-    fn pass(&mut self, alive: Vec<Guess<S>>, told: usize) -> Result<Vec<Guess<S>>, Stuck> {
-        let (mut seen, mut passed) = (Guesses::default(), Guesses::default());
+    fn pass(
+        &mut self,
+        alive: Vec<SearchCandidate<S>>,
+        told: usize,
+    ) -> Result<Vec<SearchCandidate<S>>, SearchAbort> {
+        let (mut seen, mut passed) = (CandidateSet::default(), CandidateSet::default());
         let mut next: VecDeque<_> = alive.into_iter().filter(|it| seen.insert(it)).collect();
         // Those that assume less come first, so that others are found to be no better.
         while let Some(guess) = next.pop_front() {
-            *self.left = self.left.checked_sub(1).ok_or(Stuck::Undecided)?;
+            *self.left = self.left.checked_sub(1).ok_or(SearchAbort::Undecided)?;
             if guess.done.contains(told) {
-                passed.insert(&Guess { done: guess.done.without(told), ..guess });
+                passed.insert(&SearchCandidate { done: guess.done.without(told), ..guess });
             } else {
                 next.extend(self.follow(&guess).into_iter().filter(|it| seen.insert(it)));
             }
@@ -84,7 +88,7 @@ impl<'a, S: Specification> Search<'a, S> {
     }
 
     /// Guesses that go one operation further.
-    fn follow(&self, guess: &Guess<S>) -> Vec<Guess<S>> {
+    fn follow(&self, guess: &SearchCandidate<S>) -> Vec<SearchCandidate<S>> {
         let mut next = Vec::new();
         for &place in &self.open {
             if guess.done.contains(place) || guess.doubted.contains(place) {
@@ -96,11 +100,11 @@ impl<'a, S: Specification> Search<'a, S> {
             match told {
                 // What changes nothing wherever it is done may as well be done here.
                 Some(_) if is_refused || S::is_read(asked) => {
-                    return vec![Guess { state, done: done.with(place), doubted }];
+                    return vec![SearchCandidate { state, done: done.with(place), doubted }];
                 }
-                Some(_) => next.push(Guess { state, done: done.with(place), doubted }),
+                Some(_) => next.push(SearchCandidate { state, done: done.with(place), doubted }),
                 None if state == guess.state => {}
-                None => next.push(Guess { state, done, doubted: doubted.with(place) }),
+                None => next.push(SearchCandidate { state, done, doubted: doubted.with(place) }),
             }
         }
         next
@@ -133,15 +137,15 @@ fn moments<S: Specification>(operations: &[Operation<S>]) -> Vec<(u64, usize, bo
     moments
 }
 
-impl<S: Specification> Default for Guesses<S> {
+impl<S: Specification> Default for CandidateSet<S> {
     fn default() -> Self {
         Self { doubted: BTreeMap::new() }
     }
 }
 
-impl<S: Specification> Guesses<S> {
+impl<S: Specification> CandidateSet<S> {
     /// Takes a guess in, unless one that is there is as good.
-    fn insert(&mut self, guess: &Guess<S>) -> bool {
+    fn insert(&mut self, guess: &SearchCandidate<S>) -> bool {
         let others = self.doubted.entry((guess.done, guess.state.clone())).or_default();
         if others.iter().any(|other| other.are_among(&guess.doubted)) {
             return false;
@@ -151,9 +155,9 @@ impl<S: Specification> Guesses<S> {
         true
     }
 
-    fn into_all(self) -> Vec<Guess<S>> {
-        let of = |((done, state), all): ((Places, S::State), Vec<Places>)| {
-            let guess = move |doubted| Guess { state: state.clone(), done, doubted };
+    fn into_all(self) -> Vec<SearchCandidate<S>> {
+        let of = |((done, state), all): ((OperationSet, S::State), Vec<OperationSet>)| {
+            let guess = move |doubted| SearchCandidate { state: state.clone(), done, doubted };
             all.into_iter().map(guess).collect::<Vec<_>>()
         };
         self.doubted.into_iter().flat_map(of).collect()

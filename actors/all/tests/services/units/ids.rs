@@ -2,7 +2,7 @@
 
 mod format {
     use base::ids::api::{EPOCH, GeneratorId, Place, SEQUENCE_MAX};
-    use base::ids::format::{IdFormat, Parts, read, write};
+    use base::ids::format::{IdFields, IdFormat, read, write};
     use entity::Time;
 
     const SEED: [u8; 32] = [7; 32];
@@ -15,7 +15,8 @@ mod format {
             let place = Place(123_456_789 * SEQUENCE_MAX + 4_095);
             let text = write(format, GeneratorId(1_023), place, &SEED);
             let time = Time(EPOCH.0 + 123_456_789 * 1_000);
-            let expected = Parts { format, time, generator: GeneratorId(1_023), sequence: 4_095 };
+            let expected =
+                IdFields { format, time, generator: GeneratorId(1_023), sequence: 4_095 };
             assert_eq!(read(&text), Some(expected), "{text}");
         }
     }

@@ -1,7 +1,7 @@
 //! One entity alone, for tests that set its head and its time, and look at the effects of each command.
 
 use entity::registry::Registry;
-use entity::transaction::{Effects, Scope, Transaction};
+use entity::transaction::{Effects, Transaction, TransactionScope};
 use entity::{Caller, Context, Durability, Entity, Key, Release, Service, Time};
 
 use crate::world::Stored;
@@ -24,7 +24,7 @@ impl<E: Entity> Lone<E> {
     }
 
     pub(super) fn turn<T>(&mut self, work: impl FnOnce(&mut E, &mut Context<'_, E>) -> T) -> T {
-        let scope = Scope {
+        let scope = TransactionScope {
             key: &self.key,
             durability: Durability::Durable,
             caller: &Caller::Operator,

@@ -69,7 +69,7 @@ mod library {
 }
 
 mod size {
-    use files::media::api::{FileId, Picture, Size, Stored, is_picture_key};
+    use files::media::api::{FileId, FileObject, Picture, Size, is_picture_key};
 
     fn picture(width: u32) -> Picture {
         let blurhash = String::new();
@@ -78,8 +78,8 @@ mod size {
 
     #[test]
     fn small_pictures_have_fewer_objects() {
+        use FileObject::{Jpeg, Webp};
         use Size::{Avatar, Large, Medium, Original, Small};
-        use Stored::{Jpeg, Webp};
         let cases = [
             (300, Original, Webp(Small)),
             (300, Medium, Webp(Small)),
@@ -90,20 +90,24 @@ mod size {
             (1_601, Avatar, Webp(Avatar)),
         ];
         for (width, size, stored) in cases {
-            assert_eq!(Stored::of_picture(&picture(width), size, true), stored, "{width} {size}");
+            assert_eq!(
+                FileObject::of_picture(&picture(width), size, true),
+                stored,
+                "{width} {size}"
+            );
         }
         let counts = [(300, 4), (800, 6), (1_600, 8), (4_000, 9)];
         for (width, count) in counts {
-            assert_eq!(Stored::of_all(&picture(width)).len(), count, "{width}");
+            assert_eq!(FileObject::of_all(&picture(width)).len(), count, "{width}");
         }
         let moving = Picture { is_animated: true, ..picture(2_000) };
-        assert_eq!(Stored::of_picture(&moving, Original, false), Webp(Original));
+        assert_eq!(FileObject::of_picture(&moving, Original, false), Webp(Original));
     }
 
     #[test]
     fn every_object_has_a_key_of_its_own() {
         let keys: std::collections::BTreeSet<String> =
-            Stored::all().map(|it| it.key(FileId::MAX)).collect();
+            FileObject::all().map(|it| it.key(FileId::MAX)).collect();
         assert_eq!(keys.len(), 11);
         assert!(keys.iter().all(|it| it.len() <= 50));
         assert_eq!(keys.iter().filter(|it| is_picture_key(it)).count(), 10, "all but the upload");

@@ -137,7 +137,7 @@ mod compose {
     use base::accounts::api::UserId;
     use entity::{Id, Time};
     use social::notifications::api::{
-        Address, Category, Delivery, DeliveryId, Known, Language, Line, NotificationId,
+        Address, Category, Delivery, DeliveryId, Language, Line, MessageContext, NotificationId,
         SetTemplate, Subject, TargetId, Urgency, compose,
     };
     use social::posts::api::PostId;
@@ -183,12 +183,12 @@ mod compose {
         }
     }
 
-    fn known() -> Known {
+    fn known() -> MessageContext {
         use actors::notifications::api::NamedUser;
         let names = ["ann", "ben", "cho"].map(|it| it.parse().expect(it));
         let person = |(user, handle)| (user, NamedUser { user, handle, display_name: None });
         let people = (1..).map(|it| UserId(Id(it))).zip(names).map(person).collect();
-        Known { people, templates: Vec::new(), origin: "https://example.org".to_owned() }
+        MessageContext { people, templates: Vec::new(), origin: "https://example.org".to_owned() }
     }
 
     #[test]
@@ -266,7 +266,7 @@ mod compose {
             many: "3".into(),
             body: "{others} {excerpt}".into(),
         };
-        let known = Known { templates: vec![template], ..known() };
+        let known = MessageContext { templates: vec![template], ..known() };
         let message = compose(&delivery("en", vec![like], 0), &known);
         assert_eq!(message.title, format!("ann: <{text}>"));
         assert_eq!(message.body, format!("0 {text}"));
@@ -535,11 +535,12 @@ mod preferences {
 
 mod template {
     use social::notifications::api::{Category, Language, SetTemplate, TemplateError};
-    use social::notifications::template::Values;
+    use social::notifications::template::PlaceholderValues;
 
     #[test]
     fn values_are_not_taken_for_templates() {
-        let values = Values { name: "{excerpt}", second: "b", others: 7, excerpt: "{name}" };
+        let values =
+            PlaceholderValues { name: "{excerpt}", second: "b", others: 7, excerpt: "{name}" };
         let cases = [
             ("", ""),
             ("{name} and {others}: {excerpt}", "{excerpt} and 7: {name}"),

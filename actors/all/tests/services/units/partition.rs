@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use entity::transaction::{Effects, Order, Range, Read, Scope, State, Transaction};
+use entity::transaction::{Effects, Order, Range, Read, RowSource, Transaction, TransactionScope};
 use entity::{Caller, Context, Data, Durability, Id, Key, Release, Table, Time};
 use resp::Reply;
 use stores::stores::api::PartitionId;
@@ -23,7 +23,7 @@ struct World {
     draws: u64,
 }
 
-impl State for World {
+impl RowSource for World {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
         self.read.update(|it| it + 1);
         Read::Ready(self.rows.get(key).cloned())
@@ -50,7 +50,7 @@ impl World {
 
     fn turn<T>(&mut self, work: impl FnOnce(&mut Tx<'_>) -> T) -> T {
         let (mut head, mut effects) = (self.head.clone(), Effects::default());
-        let scope = Scope {
+        let scope = TransactionScope {
             key: &PartitionId { is_volatile: false, store: Id(1), number: 0, count: 1 }.to_bytes(),
             durability: Durability::Durable,
             caller: &Caller::Operator,

@@ -4,7 +4,7 @@ use entity::{Id, Time};
 
 use drive::drive::api::{BlockHash, DrivePath, FileMode, RevisionId};
 use drive::drive::reconcile::Side::{Local, Remote};
-use drive::drive::reconcile::{Action, Base, Excluded, Item, Side, Step, Tree, key, take};
+use drive::drive::reconcile::{Base, Excluded, Item, Side, SyncAction, SyncStep, Tree, key, take};
 
 /// Items as `PATH#ID` for a folder or `PATH=DIGIT#ID` for a file, each perhaps with `:MODE`. A `!` marks a conflicted
 /// copy. The digit is content and revision, and the id 1 is shared, as are those with a `+`.
@@ -45,7 +45,7 @@ fn show(tree: &Tree) -> String {
     items.collect::<Vec<_>>().join(" ")
 }
 
-fn act(Action { side, path, step }: Action, trees: &mut [Tree; 2], new: Id) {
+fn act(SyncAction { side, path, step }: SyncAction, trees: &mut [Tree; 2], new: Id) {
     let source = trees[if side == Local { Remote } else { Local }]
         .get(&key(&path))
         .cloned()
@@ -53,13 +53,13 @@ fn act(Action { side, path, step }: Action, trees: &mut [Tree; 2], new: Id) {
     let (tree, at) = (&mut trees[side], key(&path));
     let new = Item { path: path.clone(), id: Some(new), ..Item::default() };
     match step {
-        Step::MakeFolder => assert_eq!(tree.insert(at, new), None),
-        Step::Write(to) | Step::Adjust(to) => {
+        SyncStep::MakeFolder => assert_eq!(tree.insert(at, new), None),
+        SyncStep::Write(to) | SyncStep::Adjust(to) => {
             let it = tree.entry(at).or_insert(new);
             (it.content, it.size, it.mode) = (source.content, source.size, to.mode.or(it.mode));
         }
-        Step::Delete => drop(take(tree, &at)),
-        Step::Move(to) => {
+        SyncStep::Delete => drop(take(tree, &at)),
+        SyncStep::Move(to) => {
             for (_, it) in take(tree, &at) {
                 let path = to.concat(&it.path.within(&path).expect("below")).expect("short");
                 assert_eq!(tree.insert(key(&path), Item { path, ..it }), None);
@@ -313,17 +313,17 @@ fn rearranged(seed: usize, sides: &[Side], may_enter: bool) -> [Tree; 2] {
             folders[folder % folders.len()].path.join(["a", "b", "c"][name % 3]).expect("a name"),
         );
         let (path, step) = match kind % 8 {
-            0 => (from, Step::Delete),
+            0 => (from, SyncStep::Delete),
             _ if tree.contains_key(&key(&to)) => continue,
-            1 => (to, Step::MakeFolder),
+            1 => (to, SyncStep::MakeFolder),
             _ if to.within(&from).is_some()
                 || (is_exposed(&to) && !is_exposed(&from) && !may_enter) =>
             {
                 continue;
             }
-            _ => (from, Step::Move(to)),
+            _ => (from, SyncStep::Move(to)),
         };
-        act(Action { side, path, step }, &mut trees, Id(id));
+        act(SyncAction { side, path, step }, &mut trees, Id(id));
     }
     trees
 }

@@ -45,7 +45,7 @@ mod calendar_time {
 
 mod cron {
     use base::schedules::api::ScheduleError;
-    use base::schedules::rule::Rule;
+    use base::schedules::rule::RecurrenceRule;
 
     #[test]
     fn expressions_are_checked() {
@@ -67,14 +67,14 @@ mod cron {
         ];
         for (text, expected) in cases {
             let expected = expected.map(|it| ScheduleError::RuleSyntax { part: it.to_owned() });
-            assert_eq!(Rule::read(text).err(), expected, "{text}");
+            assert_eq!(RecurrenceRule::read(text).err(), expected, "{text}");
         }
     }
 }
 
 mod rule {
     use base::schedules::api::ScheduleError;
-    use base::schedules::rule::Rule;
+    use base::schedules::rule::RecurrenceRule;
 
     #[test]
     fn rules_are_checked() {
@@ -117,10 +117,10 @@ mod rule {
             ("FREQ=DAILY;BYSECOND=0,30", Some(ScheduleError::Often)),
         ];
         for (text, expected) in cases {
-            assert_eq!(Rule::read(text).err(), expected, "{text}");
+            assert_eq!(RecurrenceRule::read(text).err(), expected, "{text}");
         }
         let long = format!("FREQ=DAILY;BYHOUR={}", "1,".repeat(250));
-        assert_eq!(Rule::read(&long), Err(ScheduleError::RuleSize { bytes: 518 }));
+        assert_eq!(RecurrenceRule::read(&long), Err(ScheduleError::RuleSize { bytes: 518 }));
     }
 }
 

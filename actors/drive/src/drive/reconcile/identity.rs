@@ -15,14 +15,14 @@ pub(super) struct Matching<'a> {
     pub(super) sides: Sides<'a>,
     base: &'a BTreeMap<String, Agreed>,
     /// In the order of their keys in the base.
-    pub(super) pairs: Vec<Pair<'a>>,
+    pub(super) pairs: Vec<AgreedPair<'a>>,
     /// The index of the pair at each key of a side.
     claims: [BTreeMap<&'a str, usize>; 2],
 }
 
 /// An agreed item.
 #[derive(Clone, Copy)]
-pub(super) struct Pair<'a> {
+pub(super) struct AgreedPair<'a> {
     pub(super) key: &'a str,
     pub(super) agreed: &'a Agreed,
     /// The index of its folder, if the base has that.
@@ -35,7 +35,7 @@ pub(super) struct Pair<'a> {
     pub(super) is_rescued: bool,
 }
 
-impl<'a> Pair<'a> {
+impl<'a> AgreedPair<'a> {
     /// Its side and key, if only one side has it.
     pub(super) fn survivor(&self) -> Option<(Side, &'a str)> {
         self.at[Local].map(|it| (Local, it)).xor(self.at[Remote].map(|it| (Remote, it)))
@@ -55,11 +55,11 @@ impl<'a> Pair<'a> {
 
 impl<'a> Matching<'a> {
     pub(super) fn of(base: &'a BTreeMap<String, Agreed>, sides: Sides<'a>) -> Self {
-        let mut pairs: Vec<Pair<'a>> = Vec::with_capacity(base.len());
+        let mut pairs: Vec<AgreedPair<'a>> = Vec::with_capacity(base.len());
         for (key, agreed) in base {
             let folder = pairs.binary_search_by_key(&split(key).0, |it| it.key).ok();
             let (at, is_moved, is_rescued) = Default::default();
-            pairs.push(Pair { key, agreed, folder, at, is_moved, is_rescued });
+            pairs.push(AgreedPair { key, agreed, folder, at, is_moved, is_rescued });
         }
         let mut matching = Self { sides, base, pairs, claims: Default::default() };
         for side in [Remote, Local] {
@@ -80,24 +80,28 @@ impl<'a> Matching<'a> {
     }
 
     /// The agreed item at a key of a side; none if what is there is new.
-    pub(super) fn pair_at(&self, side: Side, key: &str) -> Option<&Pair<'a>> {
+    pub(super) fn pair_at(&self, side: Side, key: &str) -> Option<&AgreedPair<'a>> {
         self.claims[side].get(key).map(|it| &self.pairs[*it]).filter(|it| !it.is_rescued)
     }
 
     /// The agreed items at and above a key of a side that are shared in the drive.
-    pub(super) fn shares(&self, side: Side, key: &str) -> impl Iterator<Item = &Pair<'a>> {
+    pub(super) fn shares(&self, side: Side, key: &str) -> impl Iterator<Item = &AgreedPair<'a>> {
         let pairs = above(key).filter_map(move |it| self.pair_at(side, it));
         pairs.filter(|it| it.at[Remote].is_some_and(|at| self.sides.trees[Remote][at].is_shared))
     }
 
     /// The item that a side has under the agreed name, wherever its folder is now.
-    pub(super) fn namesake(&self, side: Side, pair: &Pair<'a>) -> Option<(&'a str, &'a Item)> {
+    pub(super) fn namesake(
+        &self,
+        side: Side,
+        pair: &AgreedPair<'a>,
+    ) -> Option<(&'a str, &'a Item)> {
         let key = [self.folder(side, pair)?, split(pair.key).1].concat();
         self.sides.trees[side].get_key_value(&key).map(|(key, it)| (&**key, it))
     }
 
     /// Its key, if a side has set an item aside. A conflicted copy in another folder counts as moved there by its user.
-    pub(super) fn aside(&self, side: Side, pair: &Pair<'a>) -> Option<&'a str> {
+    pub(super) fn aside(&self, side: Side, pair: &AgreedPair<'a>) -> Option<&'a str> {
         pair.at[side].filter(|at| {
             self.sides.trees[side][*at].path.is_conflicted()
                 && self.folder(side, pair) == Some(split(at).0)
@@ -140,7 +144,7 @@ impl<'a> Matching<'a> {
 
     /// The new key of an item that has moved to the same place on both sides, in a folder whose own move has to wait.
     /// Under its old key, a later plan would take the device's move for one in the drive.
-    fn key_in_waiting_folder(&self, pair: &Pair<'a>) -> Option<String> {
+    fn key_in_waiting_folder(&self, pair: &AgreedPair<'a>) -> Option<String> {
         let [own, other] = [pair.at[Local]?, pair.at[Remote]?];
         if own == other || !pair.is_moved.contains(&true) {
             return None;
@@ -156,7 +160,7 @@ impl<'a> Matching<'a> {
         Some([unmoved.and_then(|it| folder.at[it]).unwrap_or(folder.key), rest].concat())
     }
 
-    fn refresh(&self, pair: &Pair<'a>) -> Agreed {
+    fn refresh(&self, pair: &AgreedPair<'a>) -> Agreed {
         let mut agreed = pair.agreed.clone();
         agreed.local_key.take_if(|_| pair.at[Local].is_some());
         for side in [Local, Remote] {
@@ -167,12 +171,12 @@ impl<'a> Matching<'a> {
         agreed
     }
 
-    pub(super) fn folder(&self, side: Side, pair: &Pair<'a>) -> Option<&'a str> {
+    pub(super) fn folder(&self, side: Side, pair: &AgreedPair<'a>) -> Option<&'a str> {
         pair.folder.map_or(Some(split(pair.key).0), |it| self.pairs[it].at[side])
     }
 
     /// The key that an item would have on a side that has lost it, perhaps with its folders.
-    pub(super) fn vacated_key(&self, side: Side, pair: &Pair<'a>) -> String {
+    pub(super) fn vacated_key(&self, side: Side, pair: &AgreedPair<'a>) -> String {
         let mut folders = successors(Some(pair), |it| Some(&self.pairs[it.folder?]));
         let (old, new) = folders.find_map(|it| Some((it.key, it.at[side]?))).unwrap_or_default();
         [new, &pair.key[old.len()..]].concat()
@@ -197,7 +201,7 @@ impl<'a> Matching<'a> {
             }
         }
         for index in 0..self.pairs.len() {
-            let pair @ Pair { agreed, at, .. } = self.pairs[index];
+            let pair @ AgreedPair { agreed, at, .. } = self.pairs[index];
             let keys = others.get_mut(&(agreed.ids[side], agreed.content.is_some()));
             let Some(keys) = keys.filter(|_| at[side].is_none()) else { continue };
             if let Some((key, _)) = self.namesake(side, &pair).filter(|it| agreed.is(side, it.1)) {
@@ -214,7 +218,7 @@ impl<'a> Matching<'a> {
     }
 
     /// Whether a local item has moved to the key at which its id is now.
-    fn is_move(&self, pair: &Pair<'a>, to: &str) -> bool {
+    fn is_move(&self, pair: &AgreedPair<'a>, to: &str) -> bool {
         let [local, remote] = self.sides.trees;
         let item = &local[to];
         let Some(theirs) = pair.at[Remote].filter(|_| !pair.is_moved[Remote]) else { return true };
@@ -257,13 +261,14 @@ impl<'a> Matching<'a> {
     /// old text there.
     fn separate_edits_from_old_texts(&mut self) {
         for index in 0..self.pairs.len() {
-            let Pair { key, agreed, at: [Some(own), Some(theirs)], .. } = self.pairs[index] else {
+            let AgreedPair { key, agreed, at: [Some(own), Some(theirs)], .. } = self.pairs[index]
+            else {
                 continue;
             };
             let [local, remote] = self.sides.trees;
             let is_edited =
                 local[own].content != agreed.content && remote[theirs].content == agreed.content;
-            let is_entered = |it: &Pair<'a>| {
+            let is_entered = |it: &AgreedPair<'a>| {
                 !it.contains(Remote, theirs) && above(key).all(|folder| folder != it.key)
             };
             if is_edited && self.shares(Local, split(own).0).any(is_entered) {
@@ -273,7 +278,7 @@ impl<'a> Matching<'a> {
         }
     }
 
-    fn successor(&self, side: Side, pair: &Pair<'a>) -> Option<(&'a str, &'a Item)> {
+    fn successor(&self, side: Side, pair: &AgreedPair<'a>) -> Option<(&'a str, &'a Item)> {
         match pair.agreed.local_key.as_deref().filter(|_| side == Local) {
             // What was saved anew is not deleted, even if it has the old content.
             _ if side == Local && pair.at[Remote].is_none() && pair.agreed.ids[Local].is_some() => {
@@ -286,7 +291,7 @@ impl<'a> Matching<'a> {
     }
 
     /// Whether a new folder takes the place of the old one. If anything in it is shared, it has to be a copy.
-    fn is_same_folder(&self, side: Side, pair: &Pair<'a>, key: &str) -> bool {
+    fn is_same_folder(&self, side: Side, pair: &AgreedPair<'a>, key: &str) -> bool {
         let below = |side: Side, key| self.sides.trees[side].range(subtree(key));
         let theirs = if side == Remote { Some(key) } else { pair.at[Remote] };
         let is_shared = pair.agreed.is_shared

@@ -17,6 +17,6 @@ mod trees;
 
 pub use agreed::Base;
 pub use attributes::Attributes;
-pub use plan::{Action, Step};
+pub use plan::{SyncAction, SyncStep};
 pub use scope::Scope;
 pub use trees::{Excluded, Item, Side, Tree, apply, key, subtree, take};

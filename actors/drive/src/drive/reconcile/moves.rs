@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 
 use crate::drive::api::DrivePath;
 use crate::drive::reconcile::Side::{Local, Remote};
-use crate::drive::reconcile::identity::{Matching, Pair};
+use crate::drive::reconcile::identity::{AgreedPair, Matching};
 use crate::drive::reconcile::trees::{above, covers, split};
-use crate::drive::reconcile::{Action, Side, Step, key, subtree};
+use crate::drive::reconcile::{Side, SyncAction, SyncStep, key, subtree};
 
 /// The next moves. None of them depends on another.
 pub(super) struct Moves<'a> {
     matching: &'a Matching<'a>,
-    pub(super) actions: Vec<Action>,
+    pub(super) actions: Vec<SyncAction>,
     /// The keys in the base of the deleted folders that a side creates again.
     pub(super) recreated: Vec<(Side, &'a str)>,
     /// The keys of replaced items, which must not be compared with their successors.
@@ -29,7 +29,7 @@ pub(super) struct Moves<'a> {
 
 /// The rules for moves. Each pass is tried only if the one before it finds nothing to do, and no move is held.
 #[derive(Clone, Copy, PartialEq)]
-enum Pass {
+enum MovePass {
     /// A folder enters or leaves a shared one only after the items that do not go with it have moved.
     Ordered,
     /// Those items wait for that folder in turn, so it goes first.
@@ -45,14 +45,14 @@ impl<'a> Moves<'a> {
         let (actions, recreated, replaced, deleted, busy, is_held) = Default::default();
         let mut moves = Self { matching, actions, recreated, replaced, deleted, busy, is_held };
         matching.pairs.iter().for_each(|it| moves.evict_if_replaced(it));
-        for pass in [Pass::Ordered, Pass::Unordered, Pass::Undo, Pass::UndoAll] {
+        for pass in [MovePass::Ordered, MovePass::Unordered, MovePass::Undo, MovePass::UndoAll] {
             let mut obstacles = Vec::new();
             for pair in &matching.pairs {
                 let Some(leader) = moves.leader(pair) else { continue };
                 let leader = match pass {
-                    Pass::Ordered | Pass::Unordered => leader,
-                    Pass::Undo if moves.shares_left(Local, pair).next().is_some() => Local,
-                    Pass::Undo | Pass::UndoAll => Remote,
+                    MovePass::Ordered | MovePass::Unordered => leader,
+                    MovePass::Undo if moves.shares_left(Local, pair).next().is_some() => Local,
+                    MovePass::Undo | MovePass::UndoAll => Remote,
                 };
                 obstacles.extend(moves.follow(pair, leader, pass));
             }
@@ -70,7 +70,7 @@ impl<'a> Moves<'a> {
 
     /// The side whose place counts, if an item that both have has moved: that which keeps it out of a shared folder, or else
     /// that which has moved it. Between equals, the drive counts.
-    fn leader(&self, pair: &Pair<'a>) -> Option<Side> {
+    fn leader(&self, pair: &AgreedPair<'a>) -> Option<Side> {
         let at = pair.is_moved.contains(&true).then_some([pair.at[Local]?, pair.at[Remote]?])?;
         let is_aside = |side: Side| self.matching.aside(side, pair).is_some();
         let withdrawn = [Local, Remote].map(|it| self.is_withdrawn(it, pair));
@@ -103,14 +103,18 @@ impl<'a> Moves<'a> {
     }
 
     /// Whether a side has taken an item out of a shared folder, but not the folder in which the other side has it.
-    fn is_withdrawn(&self, side: Side, pair: &Pair<'a>) -> bool {
+    fn is_withdrawn(&self, side: Side, pair: &AgreedPair<'a>) -> bool {
         let mut folders = pair.at[side.other()].into_iter().flat_map(above).skip(1);
         let folder = folders.find_map(|it| self.matching.pair_at(side.other(), it));
         self.shares_left(side, pair).any(|share| folder.is_none_or(|it| !it.has_left(side, share)))
     }
 
     /// The shared folders that an item has left on one side only, by its own move or by that of a folder.
-    fn shares_left(&self, side: Side, pair: &Pair<'a>) -> impl Iterator<Item = &Pair<'a>> {
+    fn shares_left(
+        &self,
+        side: Side,
+        pair: &AgreedPair<'a>,
+    ) -> impl Iterator<Item = &AgreedPair<'a>> {
         let shares = pair.at[side.other()]
             .into_iter()
             .flat_map(move |it| self.matching.shares(side.other(), it));
@@ -148,7 +152,12 @@ impl<'a> Moves<'a> {
     }
 
     /// Takes the next step of a move, or yields the item that is in its way.
-    fn follow(&mut self, pair: &Pair<'a>, leader: Side, pass: Pass) -> Option<(Side, &'a str)> {
+    fn follow(
+        &mut self,
+        pair: &AgreedPair<'a>,
+        leader: Side,
+        pass: MovePass,
+    ) -> Option<(Side, &'a str)> {
         let (matching, side) = (self.matching, leader.other());
         let (goal, from, tree) = (pair.at[leader]?, pair.at[side]?, matching.sides.trees[side]);
         // The way begins at the nearest folder that both sides have.
@@ -160,7 +169,7 @@ impl<'a> Moves<'a> {
             .any(|it| !it.contains(leader, goal) && !it.contains(side, from));
         if is_leaving
             || pair.contains(side, folder)
-            || (pass == Pass::Ordered && self.waits_for_items(side, from, folder))
+            || (pass == MovePass::Ordered && self.waits_for_items(side, from, folder))
         {
             return None;
         }
@@ -171,8 +180,8 @@ impl<'a> Moves<'a> {
                 let to =
                     self.path(side, folder).child(self.path(leader, next).names().next_back()?);
                 if next == goal {
-                    self.push(side, self.path(side, from), Step::Move(to), pair.at);
-                } else if self.push(side, to, Step::MakeFolder, pair.at) {
+                    self.push(side, self.path(side, from), SyncStep::Move(to), pair.at);
+                } else if self.push(side, to, SyncStep::MakeFolder, pair.at) {
                     let deleted = matching.pair_at(leader, next).filter(|it| !it.is_moved[leader]);
                     self.recreated.extend(deleted.map(|it| (side, it.key)));
                 }
@@ -205,7 +214,7 @@ impl<'a> Moves<'a> {
     }
 
     /// Keeps an item that one side has deleted apart from a new one of the same name.
-    fn evict_if_replaced(&mut self, pair: &Pair<'a>) {
+    fn evict_if_replaced(&mut self, pair: &AgreedPair<'a>) {
         if let Some((side, at)) = pair.survivor().filter(|it| !pair.is_moved[it.0])
             && let Some((key, item)) = self.matching.namesake(side.other(), pair)
             && item.is_file() == pair.agreed.content.is_some()
@@ -221,8 +230,11 @@ impl<'a> Moves<'a> {
     fn evict(&mut self, side: Side, key: &str) {
         let (matching, sides) = (self.matching, self.matching.sides);
         let path = self.path(side, key);
-        let step =
-            if self.is_deleted(side, key) { Step::Delete } else { Step::Move(sides.spare(&path)) };
+        let step = if self.is_deleted(side, key) {
+            SyncStep::Delete
+        } else {
+            SyncStep::Move(sides.spare(&path))
+        };
         let spare = step.destination().map(self::key);
         if self.push(side, path, step, matching.pair_at(side, key).map_or([None; 2], |it| it.at)) {
             self.busy[side.other()].extend(spare);
@@ -240,7 +252,7 @@ impl<'a> Moves<'a> {
     }
 
     /// Adds an action for the item at some keys, and says so, unless it has to wait.
-    fn push(&mut self, side: Side, path: DrivePath, step: Step, at: [Option<&str>; 2]) -> bool {
+    fn push(&mut self, side: Side, path: DrivePath, step: SyncStep, at: [Option<&str>; 2]) -> bool {
         let keys = [Some(key(&path)), step.destination().map(key)];
         let busy = &self.busy[side];
         let is_busy = |it: &String| covers(busy, it) || busy.range(subtree(it)).next().is_some();
@@ -249,7 +261,7 @@ impl<'a> Moves<'a> {
             && self.is_free(keys.each_ref().map(Option::as_deref));
         if is_ready {
             self.busy[side].extend(keys.into_iter().flatten());
-            self.actions.push(Action { side, path, step });
+            self.actions.push(SyncAction { side, path, step });
         }
         is_ready
     }

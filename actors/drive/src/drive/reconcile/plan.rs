@@ -14,18 +14,18 @@ use crate::drive::reconcile::{Attributes, Base, Excluded, Item, Side, Tree, key,
 
 /// One step of a plan, at a path of one side.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Action {
+pub struct SyncAction {
     /// The side.
     pub side: Side,
     /// The path, as that side spells it.
     pub path: DrivePath,
     /// What.
-    pub step: Step,
+    pub step: SyncStep,
 }
 
 /// Kind of an action, with its arguments.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Step {
+pub enum SyncStep {
     /// Creates a folder.
     MakeFolder,
     /// Copies the file from the other side. Then call [`Base::agree`].
@@ -38,7 +38,7 @@ pub enum Step {
     Move(DrivePath),
 }
 
-impl Step {
+impl SyncStep {
     /// Where it moves something.
     pub fn destination(&self) -> Option<&DrivePath> {
         if let Self::Move(to) = self { Some(to) } else { None }
@@ -54,7 +54,7 @@ impl Base {
         remote: &Tree,
         excluded: &Excluded,
         now: Time,
-    ) -> Vec<Action> {
+    ) -> Vec<SyncAction> {
         let (sides, mut waiting) =
             (Sides { trees: [local, remote], excluded, now }, BTreeSet::new());
         self.note_arrivals(remote);
@@ -73,9 +73,9 @@ impl Base {
                 && !excluded.covers(key)
                 && !covers(&waiting, key)
                 && let Some(action) = self.compare(key, sides)
-                && (action.step != Step::Delete || waiting.range(subtree(key)).next().is_none())
+                && (action.step != SyncStep::Delete || waiting.range(subtree(key)).next().is_none())
             {
-                if matches!(action.step, Step::Delete | Step::Move(_)) {
+                if matches!(action.step, SyncStep::Delete | SyncStep::Move(_)) {
                     done = subtree(key);
                 }
                 self.expect(key, &action, local);
@@ -86,10 +86,10 @@ impl Base {
         for key in
             deleted.iter().filter(|it| !covers(&deleted, split(it).0) && !excluded.covers(it))
         {
-            actions.push(Action {
+            actions.push(SyncAction {
                 side: Remote,
                 path: remote[key].path.clone(),
-                step: Step::Delete,
+                step: SyncStep::Delete,
             });
         }
         actions
@@ -119,7 +119,7 @@ impl Base {
         &mut self,
         sides: Sides<'_>,
         waiting: &mut BTreeSet<String>,
-    ) -> (Vec<Action>, BTreeSet<String>) {
+    ) -> (Vec<SyncAction>, BTreeSet<String>) {
         let is_in_place = |side: Side| {
             let mut tree = sides.trees[side].iter();
             self.items.iter().all(|(key, agreed)| {
@@ -145,11 +145,11 @@ impl Base {
     }
 
     /// Prepares for an action whose outcome the device may never learn.
-    fn expect(&mut self, key: &str, Action { side, step, .. }: &Action, local: &Tree) {
-        if (*side, step) == (Local, &Step::MakeFolder) {
+    fn expect(&mut self, key: &str, SyncAction { side, step, .. }: &SyncAction, local: &Tree) {
+        if (*side, step) == (Local, &SyncStep::MakeFolder) {
             self.expect_folder(*side, key);
         }
-        if *side == Remote && matches!(step, Step::MakeFolder | Step::Write(_)) {
+        if *side == Remote && matches!(step, SyncStep::MakeFolder | SyncStep::Write(_)) {
             self.sent.entry(key.to_owned()).or_default().update(local[key].id, &local[key]);
         }
     }
@@ -161,7 +161,7 @@ impl Base {
         }
     }
 
-    fn compare(&mut self, key: &str, sides: Sides<'_>) -> Option<Action> {
+    fn compare(&mut self, key: &str, sides: Sides<'_>) -> Option<SyncAction> {
         let [Some(own), Some(other)] = sides.trees.map(|it| it.get(key)) else {
             return Some(self.settle(key, sides));
         };
@@ -171,18 +171,18 @@ impl Base {
             let is_kept = self.items.get(key).is_some_and(|it| it.name == other.name());
             let side = if is_kept { Remote } else { Local };
             let (path, name) = (&items[side].path, items[side.other()].path.split()?.1);
-            return Some(Action {
+            return Some(SyncAction {
                 side,
                 path: path.clone(),
-                step: Step::Move(path.split()?.0.child(name)),
+                step: SyncStep::Move(path.split()?.0.child(name)),
             });
         }
         if own.content != other.content {
             return Some(self.settle(key, sides));
         }
         if other.is_shared && !other.is_file() && self.is_unrelated(key, sides) {
-            let step = Step::Move(sides.spare(&own.path));
-            return Some(Action { side: Local, path: own.path.clone(), step });
+            let step = SyncStep::Move(sides.spare(&own.path));
+            return Some(SyncAction { side: Local, path: own.path.clone(), step });
         }
         let agreed = self.items.entry(key.to_owned()).or_default();
         agreed.update(own.id, other);
@@ -190,7 +190,7 @@ impl Base {
             agreed.seen = items.map(Attributes::of);
             return None;
         };
-        Some(Action { side, path: items[side].path.clone(), step: Step::Adjust(change) })
+        Some(SyncAction { side, path: items[side].path.clone(), step: SyncStep::Adjust(change) })
     }
 
     /// Whether a local folder with files has only its name in common with that of the drive.
@@ -203,7 +203,7 @@ impl Base {
     }
 
     /// The action for a key at which the contents differ.
-    fn settle(&mut self, key: &str, sides: Sides<'_>) -> Action {
+    fn settle(&mut self, key: &str, sides: Sides<'_>) -> SyncAction {
         let items = sides.trees.map(|it| it.get(key));
         let side = match (sides.trees.map(|it| self.has_changed(it, key, sides.excluded)), items) {
             ([true, false], _) | ([true, true], [_, None]) => Remote,
@@ -213,8 +213,8 @@ impl Base {
                     agreed.or_insert_with(|| Agreed::disputed(own, other)).seen[Local].mode =
                         own.mode;
                 }
-                let step = Step::Move(sides.spare(&own.path));
-                return Action { side: Local, path: own.path.clone(), step };
+                let step = SyncStep::Move(sides.spare(&own.path));
+                return SyncAction { side: Local, path: own.path.clone(), step };
             }
             _ => Local,
         };
@@ -222,13 +222,17 @@ impl Base {
         let step = match (source.map(Item::is_file), target.map(Item::is_file)) {
             (Some(true), None | Some(true)) => {
                 let agreed = self.items.get(key).filter(|it| it.content.is_some());
-                Step::Write(Attributes::written(side, items, agreed.map_or_default(|it| it.seen)))
+                SyncStep::Write(Attributes::written(
+                    side,
+                    items,
+                    agreed.map_or_default(|it| it.seen),
+                ))
             }
-            (Some(false), None) => Step::MakeFolder,
-            _ => Step::Delete,
+            (Some(false), None) => SyncStep::MakeFolder,
+            _ => SyncStep::Delete,
         };
         let path = &target.or(source).expect("the sides differ").path;
-        Action { side, path: sides.spell(side, path), step }
+        SyncAction { side, path: sides.spell(side, path), step }
     }
 
     /// Whether an item is new, gone or edited. A folder has changed if anything in it is new or edited.

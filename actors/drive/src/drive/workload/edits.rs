@@ -4,7 +4,7 @@ use workload::Rng;
 
 use crate::drive::api::{BlockHash, DrivePath};
 use crate::drive::reconcile::{Item, key, take};
-use crate::drive::workload::{Device, World};
+use crate::drive::workload::{Device, SharedDriveModel};
 
 /// Few, so that devices collide.
 const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
@@ -13,7 +13,7 @@ const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
 const CUSTOMER: &str = "/customer";
 
 impl Device {
-    pub(super) fn add_customers(&mut self, world: &mut World, chance: &mut Rng) {
+    pub(super) fn add_customers(&mut self, world: &mut SharedDriveModel, chance: &mut Rng) {
         for customer in 0..3 {
             let folder = format!("{CUSTOMER} {customer}").parse().expect("it is a path");
             self.deliver(&folder, customer, world, chance);
@@ -24,7 +24,7 @@ impl Device {
         &mut self,
         folder: &DrivePath,
         customer: usize,
-        world: &mut World,
+        world: &mut SharedDriveModel,
         chance: &mut Rng,
     ) {
         let content = world.content(chance);
@@ -33,7 +33,7 @@ impl Device {
     }
 
     /// The user adds a file for a customer, or swaps the folders of two.
-    fn serve_customers(&mut self, world: &mut World, chance: &mut Rng) {
+    fn serve_customers(&mut self, world: &mut SharedDriveModel, chance: &mut Rng) {
         let of = |it: &Item| Some((it.path.split()?.0, *world.customers.get(&it.content?)?));
         let folders: Vec<_> = self.local.values().filter_map(of).collect();
         if folders.is_empty() {
@@ -47,7 +47,7 @@ impl Device {
         }
     }
 
-    fn swap(&mut self, one: &DrivePath, other: &DrivePath, world: &mut World) {
+    fn swap(&mut self, one: &DrivePath, other: &DrivePath, world: &mut SharedDriveModel) {
         let spare = &DrivePath::default().child("spare");
         for (from, to) in [(one, spare), (other, one), (spare, other)] {
             self.relocate(from, to, world);
@@ -55,7 +55,7 @@ impl Device {
     }
 
     /// The user writes, deletes or moves something.
-    pub(super) fn edit(&mut self, world: &mut World, chance: &mut Rng) {
+    pub(super) fn edit(&mut self, world: &mut SharedDriveModel, chance: &mut Rng) {
         let all: Vec<_> =
             self.local.values().filter(|it| !it.path.as_str().starts_with(CUSTOMER)).collect();
         let mut folders: Vec<_> =
@@ -90,7 +90,12 @@ impl Device {
     }
 
     /// Writes a file, or creates a folder, with the folders above it.
-    pub(super) fn put(&mut self, path: &DrivePath, content: Option<BlockHash>, world: &mut World) {
+    pub(super) fn put(
+        &mut self,
+        path: &DrivePath,
+        content: Option<BlockHash>,
+        world: &mut SharedDriveModel,
+    ) {
         let Some((folder, _)) = path.split() else { return };
         if !self.local.contains_key(&key(&folder)) {
             self.put(&folder, None, world);
@@ -99,7 +104,12 @@ impl Device {
         self.local.entry(key(path)).or_insert(new).content = content;
     }
 
-    pub(super) fn relocate(&mut self, from: &DrivePath, to: &DrivePath, world: &mut World) {
+    pub(super) fn relocate(
+        &mut self,
+        from: &DrivePath,
+        to: &DrivePath,
+        world: &mut SharedDriveModel,
+    ) {
         let moved = take(&mut self.local, &key(from));
         self.put(to, None, world);
         for (_, it) in moved {

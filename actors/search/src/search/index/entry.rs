@@ -10,7 +10,7 @@ use entity::{Id, Time};
 use crate::search::api::QUERY_CHARS_MAX;
 use crate::search::text::hangul::{dictionary_form, initials, keystrokes, without_particle};
 use crate::search::text::spelling::variants;
-use crate::search::text::{Analysis, GAP, Run, Script, folded, name_key, runs, tokens};
+use crate::search::text::{Analysis, GAP, Script, ScriptRun, folded, name_key, runs, tokens};
 
 /// Prefixes of the keywords that facets count.
 pub const FACETS: [&str; 3] = [":kind:", ":author:", ":tag:"];
@@ -145,7 +145,7 @@ fn title_keywords(kind: &str, title: &str) -> Vec<String> {
 }
 
 /// The keywords by which prefixes, typing errors, other forms and initial consonants find a word.
-pub(in crate::search) fn word_keywords(run: &Run) -> Vec<String> {
+pub(in crate::search) fn word_keywords(run: &ScriptRun) -> Vec<String> {
     match run.script {
         Script::Spaced => vec![run.word()],
         Script::Hangul => {

@@ -12,5 +12,5 @@ pub mod tokens;
 
 pub(super) use fold::folded;
 pub(super) use tokens::{
-    Analysis, GAP, LITERAL_MARK, Run, Script, Token, literal, name_key, runs, tokens,
+    Analysis, GAP, LITERAL_MARK, Script, ScriptRun, Token, literal, name_key, runs, tokens,
 };

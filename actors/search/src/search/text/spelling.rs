@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::tokens::{Run, Script, runs};
+use super::tokens::{Script, ScriptRun, runs};
 
 /// Signs that some write within a word, and others leave out.
 const JOINERS: [char; 9] = ['-', '‐', '‑', '.', '_', '\'', '’', '·', '・'];
@@ -33,8 +33,11 @@ const GROUPED_DIGITS: Range<usize> = 5..16;
 
 /// What a text has besides its own runs: wifi for `Wi-Fi`, tax and return for `TaxReturn`, كتاب for الكتاب. Each comes with
 /// the numbers of the runs that it stands for.
-pub(in crate::search) fn variants(text: &str, runs: &[Run]) -> Vec<(Range<usize>, Vec<Run>)> {
-    let is_joined = |one: &Run, next: &Run| {
+pub(in crate::search) fn variants(
+    text: &str,
+    runs: &[ScriptRun],
+) -> Vec<(Range<usize>, Vec<ScriptRun>)> {
+    let is_joined = |one: &ScriptRun, next: &ScriptRun| {
         let between = text.get(one.span().end..next.span().start);
         between.and_then(|it| it.strip_prefix(JOINERS)) == Some("") && one.joins(next)
     };
@@ -42,7 +45,7 @@ pub(in crate::search) fn variants(text: &str, runs: &[Run]) -> Vec<(Range<usize>
     for chain in runs.chunk_by(is_joined) {
         let pairs = (start..).zip(chain.windows(2));
         let parts = pairs.chain((chain.len() > 2).then_some((start, chain)));
-        all.extend(parts.map(|(at, it)| (at..at + it.len(), vec![Run::joined(it)])));
+        all.extend(parts.map(|(at, it)| (at..at + it.len(), vec![ScriptRun::joined(it)])));
         start += chain.len();
     }
     for (at, run) in runs.iter().enumerate().filter(|it| it.1.script == Script::Spaced) {
@@ -52,7 +55,7 @@ pub(in crate::search) fn variants(text: &str, runs: &[Run]) -> Vec<(Range<usize>
     all
 }
 
-fn split_at_capitals(text: &str, run: &Run) -> Option<Vec<Run>> {
+fn split_at_capitals(text: &str, run: &ScriptRun) -> Option<Vec<ScriptRun>> {
     let is = |at: usize, case: fn(char) -> bool| {
         run.chars.get(at).is_some_and(|it| text[it.1.clone()].starts_with(case))
     };
@@ -68,14 +71,14 @@ fn split_at_capitals(text: &str, run: &Run) -> Option<Vec<Run>> {
     (start > 0).then(|| [parts, vec![run.part(start..run.chars.len())]].concat())
 }
 
-fn without_article(run: &Run) -> Option<Vec<Run>> {
+fn without_article(run: &ScriptRun) -> Option<Vec<ScriptRun>> {
     let word = (!run.chars[0].0.is_ascii()).then(|| run.word())?;
     let rest = ARTICLES.iter().find(|it| word.starts_with(**it))?.chars().count()..run.chars.len();
     (rest.len() >= PART_CHARS_MIN).then(|| vec![run.part(rest)])
 }
 
 /// The ways in which a compound may be written apart: in two words, or in Korean in any number.
-pub(in crate::search) fn splits(run: &Run) -> Vec<Vec<Run>> {
+pub(in crate::search) fn splits(run: &ScriptRun) -> Vec<Vec<ScriptRun>> {
     let (part_min, word_max) = match run.script {
         Script::Spaced if run.is_letters() => SPLIT_LETTERS,
         Script::Hangul => SPLIT_SYLLABLES,
@@ -94,8 +97,8 @@ pub(in crate::search) fn splits(run: &Run) -> Vec<Vec<Run>> {
 }
 
 /// A number without its thousands separators, or with them if it has none.
-pub(in crate::search) fn regrouped(own: &[Run]) -> Option<Vec<Run>> {
-    let digits: String = own.iter().map(Run::word).collect();
+pub(in crate::search) fn regrouped(own: &[ScriptRun]) -> Option<Vec<ScriptRun>> {
+    let digits: String = own.iter().map(ScriptRun::word).collect();
     if !GROUPED_DIGITS.contains(&digits.len()) || !digits.bytes().all(|it| it.is_ascii_digit()) {
         return None;
     }
@@ -104,11 +107,11 @@ pub(in crate::search) fn regrouped(own: &[Run]) -> Option<Vec<Run>> {
     if own.len() == 1 {
         return Some(runs(&groups.join(" ")));
     }
-    own.iter().map(Run::word).eq(groups).then(|| runs(&digits))
+    own.iter().map(ScriptRun::word).eq(groups).then(|| runs(&digits))
 }
 
 /// A Japanese word in which the katakana lose their final long vowel, or gain one: サーバ for サーバー.
-pub(in crate::search) fn with_other_long_vowels(typed: &str) -> Option<Vec<Run>> {
+pub(in crate::search) fn with_other_long_vowels(typed: &str) -> Option<Vec<ScriptRun>> {
     let is_katakana = |it: &char| matches!(it, 'ァ'..='ヶ' | 'ー' | 'ｦ'..='ﾟ');
     let (chars, mut other) = (typed.chars().collect::<Vec<_>>(), String::new());
     for part in chars.chunk_by(|one, next| is_katakana(one) == is_katakana(next)) {

@@ -25,7 +25,7 @@ pub(in crate::search) const GAP: &str = "|";
 /// A text as the index has it.
 pub(in crate::search) struct Analysis {
     /// Its runs, and those of their variants.
-    pub runs: Vec<Run>,
+    pub runs: Vec<ScriptRun>,
     /// Its [`tokens`], then its spaced words as [literals](literal), then the tokens of each variant.
     pub tokens: Vec<Token>,
 }
@@ -64,7 +64,7 @@ pub(in crate::search) enum Script {
 
 /// Consecutive characters of one script, normalised.
 #[derive(Clone, Debug)]
-pub struct Run {
+pub struct ScriptRun {
     pub(in crate::search) script: Script,
     /// Each with its bytes in the text.
     pub(super) chars: Vec<(char, Range<usize>)>,
@@ -100,13 +100,13 @@ fn script(it: char) -> Option<Script> {
 }
 
 /// The runs of a text. Spaces and punctuation are in none.
-pub fn runs(text: &str) -> Vec<Run> {
-    let (mut runs, mut before) = (Vec::<Run>::new(), None);
+pub fn runs(text: &str) -> Vec<ScriptRun> {
+    let (mut runs, mut before) = (Vec::<ScriptRun>::new(), None);
     fold(text, |it, span| {
         let now = script(it);
         match (now, runs.last_mut().filter(|_| before.is_some())) {
             (_, Some(run)) if run.takes(it, now) => return run.chars.push((it, span)),
-            (Some(script), _) => runs.push(Run { script, chars: vec![(it, span)] }),
+            (Some(script), _) => runs.push(ScriptRun { script, chars: vec![(it, span)] }),
             (None, _) => {}
         }
         before = now;
@@ -115,7 +115,7 @@ pub fn runs(text: &str) -> Vec<Run> {
 }
 
 /// The tokens of some runs, in the order of their positions.
-pub fn tokens(runs: &[Run]) -> Vec<Token> {
+pub fn tokens(runs: &[ScriptRun]) -> Vec<Token> {
     let (mut tokens, stemmer) = (Vec::new(), Stemmer::new(Algorithm::English));
     for run in runs {
         if matches!(run.script, Script::Spaced | Script::Emoji) {
@@ -138,7 +138,7 @@ pub fn tokens(runs: &[Run]) -> Vec<Token> {
 }
 
 /// The token of a spaced word as it is written.
-pub(in crate::search) fn literal(run: &Run) -> String {
+pub(in crate::search) fn literal(run: &ScriptRun) -> String {
     let mut word = run.word();
     word.insert(0, LITERAL_MARK);
     word
@@ -156,7 +156,7 @@ pub(in crate::search) fn name_key(name: &str) -> String {
     keystrokes(&letters)
 }
 
-impl Run {
+impl ScriptRun {
     /// Whether the next character belongs to it. Letters and digits are words of their own; C++, C# and F# are words.
     fn takes(&self, next: char, script: Option<Script>) -> bool {
         let last = self.chars[self.chars.len() - 1].0;

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::executor::{Executor, Input, Knobs, Output, Setup};
+use cluster::executor::{Executor, ExecutorInput, ExecutorLimits, ExecutorOutput, ExecutorSetup};
 use cluster::ledger::{Completion, Ledger};
 use cluster::memory::MemoryShard;
 use cluster::record::{Fence, Record, Write};
 use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
 use cluster::slots::{Directory, ShardId};
-use cluster::stream::{Mark, Publication};
+use cluster::stream::{ChangeMark, Publication};
 use entity::event::Subscription;
 use entity::registry::{Outcome, Registry};
-use entity::transaction::{Range, Read, Want};
+use entity::transaction::{Range, Read, RowRequest};
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
 
 use super::kinds::{Name, Sheet, Tallies, Tally, listener};
@@ -30,9 +30,9 @@ pub(crate) struct World {
     /// Stream items that followers got.
     pub(crate) published: Vec<Publication>,
     /// Entities that were reported as changed.
-    pub(crate) changed: Vec<Mark>,
+    pub(crate) changed: Vec<ChangeMark>,
     /// Inputs in transit between shards, each with its receiver.
-    pub(crate) wire: VecDeque<(ShardId, Input)>,
+    pub(crate) wire: VecDeque<(ShardId, ExecutorInput)>,
     /// Envelopes are kept on the wire until this is false.
     pub(crate) is_cut: bool,
     /// The sender and the receiver whose envelopes are lost.
@@ -43,7 +43,7 @@ pub(crate) struct World {
     pub(crate) registry: Arc<Registry>,
     /// The release that they write.
     pub(crate) release: Release,
-    knobs: Knobs,
+    knobs: ExecutorLimits,
     keeps_history: bool,
     tickets: u64,
     numbers: u64,
@@ -67,11 +67,11 @@ pub(crate) const SENDER: u64 = 77;
 impl World {
     /// `count` shards that serve.
     pub(crate) fn new(count: u32) -> Self {
-        Self::with(count, Knobs::default())
+        Self::with(count, ExecutorLimits::default())
     }
 
     /// Like [`World::new`], with other limits.
-    pub(crate) fn with(count: u32, knobs: Knobs) -> Self {
+    pub(crate) fn with(count: u32, knobs: ExecutorLimits) -> Self {
         let mut registry = Registry::default();
         registry.add::<Tally>();
         registry.add::<Sheet>();
@@ -127,7 +127,7 @@ impl World {
     }
 
     fn executor(&self, shard: ShardId) -> Executor {
-        Executor::new(Setup {
+        Executor::new(ExecutorSetup {
             shard,
             incarnation: 1,
             registry: self.registry.clone(),
@@ -186,7 +186,9 @@ impl World {
     /// Tells all executors what the meta group knows of splits.
     pub(crate) fn announce_splits(&mut self, splitting: Option<ShardId>) {
         for shard in &mut self.shards {
-            shard.executor.input(Input::Splits { directory: self.directory.clone(), splitting });
+            shard
+                .executor
+                .input(ExecutorInput::Splits { directory: self.directory.clone(), splitting });
         }
     }
 
@@ -223,20 +225,21 @@ impl World {
         let own = ShardId(u32::try_from(number).unwrap());
         while let Some(output) = self.shards[number].executor.output() {
             match output {
-                Output::Answer { ticket, answer } => {
+                ExecutorOutput::Answer { ticket, answer } => {
                     assert!(self.answers.insert(ticket, answer).is_none(), "answered twice");
                 }
-                Output::Envelope { to, .. } if self.broken_link == Some((own, to)) => {}
-                Output::Envelope { to, envelope } => {
-                    self.wire.push_back((to, Input::Envelope(envelope)));
+                ExecutorOutput::Envelope { to, .. } if self.broken_link == Some((own, to)) => {}
+                ExecutorOutput::Envelope { to, envelope } => {
+                    self.wire.push_back((to, ExecutorInput::Envelope(envelope)));
                 }
-                Output::Acknowledge { to, number } => {
-                    let acknowledged = Input::Acknowledged { incarnation: 1, by: own, number };
+                ExecutorOutput::Acknowledge { to, number } => {
+                    let acknowledged =
+                        ExecutorInput::Acknowledged { incarnation: 1, by: own, number };
                     self.wire.push_back((to, acknowledged));
                 }
-                Output::Published(publication) => self.published.push(publication),
-                Output::Changed(mark) => self.changed.push(mark),
-                Output::Ended => {
+                ExecutorOutput::Published(publication) => self.published.push(publication),
+                ExecutorOutput::Changed(mark) => self.changed.push(mark),
+                ExecutorOutput::Ended => {
                     self.shards[number].ended += 1;
                     self.crash(own.0);
                 }
@@ -286,7 +289,7 @@ impl World {
         self.tickets += 1;
         let ticket = self.tickets;
         let shard = self.directory.shard_for(&request.to).expect("there is such a shard");
-        let input = Input::Request { ticket, request };
+        let input = ExecutorInput::Request { ticket, request };
         self.shards[shard.0 as usize].executor.input(input);
         self.collect(shard.0 as usize);
         ticket
@@ -366,7 +369,7 @@ impl<L: Ledger> Ledger for Unpolled<L> {
         self.0.scan(range)
     }
 
-    fn fetch(&mut self, ticket: u64, want: Want) {
+    fn fetch(&mut self, ticket: u64, want: RowRequest) {
         self.0.fetch(ticket, want);
     }
 

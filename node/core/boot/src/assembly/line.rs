@@ -7,12 +7,12 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use cluster::transport::NodeId;
-use quic::endpoint::{Addresses, Answer, IsMember, Quic, Setup, system_socket};
+use quic::endpoint::{Addresses, IsMember, OneOffHandler, Quic, QuicSetup, system_socket};
 use quic::identity::Authority;
 use quic::limits::CERTIFICATE_TTL;
 use tasks::NodeContext;
 
-use super::plan::Connect;
+use super::plan::ConnectTransport;
 use crate::world;
 
 /// Renewals within the lifetime of one certificate, so that the node always has a valid one.
@@ -22,7 +22,7 @@ const RENEWALS: u32 = 3;
 const RENEWAL_POLL: Duration = Duration::from_secs(5);
 
 /// Configuration of the transport.
-pub struct Line {
+pub struct TransportConfig {
     /// The certificate authority of the cluster.
     pub authority: Arc<Authority>,
     /// The id of the node.
@@ -36,27 +36,31 @@ pub struct Line {
     /// Addresses of the other nodes.
     pub addresses: Addresses,
     /// Answers questions to this address.
-    pub answer: Answer,
+    pub answer: OneOffHandler,
 }
 
 /// A QUIC transport for a node. Its certificate is renewed as long as it runs.
-pub fn over_quic(line: Line) -> Connect {
+pub fn over_quic(line: TransportConfig) -> ConnectTransport {
     over_shared_quic(line, Arc::default())
 }
 
 /// [`over_quic`], which also leaves its endpoint in `shared`.
-pub fn over_shared_quic(line: Line, shared: Arc<OnceLock<Quic>>) -> Connect {
+pub fn over_shared_quic(line: TransportConfig, shared: Arc<OnceLock<Quic>>) -> ConnectTransport {
     with_certificates(line, CERTIFICATE_TTL, shared)
 }
 
 /// A QUIC transport whose certificates are valid for `ttl`.
-fn with_certificates(line: Line, ttl: Duration, shared: Arc<OnceLock<Quic>>) -> Connect {
+fn with_certificates(
+    line: TransportConfig,
+    ttl: Duration,
+    shared: Arc<OnceLock<Quic>>,
+) -> ConnectTransport {
     Box::new(move |context, deliver| {
-        let Line { authority, node, disk, is_member, socket, addresses, answer } = line;
+        let TransportConfig { authority, node, disk, is_member, socket, addresses, answer } = line;
         let issued_at = world::wall();
         let identity = authority.issue_for(node, issued_at, ttl)?;
         let socket = system_socket(socket)?;
-        let setup = Setup {
+        let setup = QuicSetup {
             context: context.clone(),
             identity,
             disk,
@@ -100,7 +104,7 @@ pub(crate) async fn renew_certificates(
 }
 
 /// Answers no questions: for nodes that need no peer discovery.
-pub fn say_nothing() -> Answer {
+pub fn say_nothing() -> OneOffHandler {
     Arc::new(|_, _| Box::pin(async { Bytes::new() }))
 }
 
@@ -109,7 +113,7 @@ mod tests {
     use std::net::{Ipv4Addr, SocketAddr};
 
     use cluster::transport::{Lane, Transport};
-    use tasks::Drift;
+    use tasks::ClockDrift;
     use testkit::until;
     use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
     use tokio::time::sleep;
@@ -139,7 +143,7 @@ mod tests {
                 let place = usize::try_from(node.0 - 1).ok()?;
                 places.get(place).map(ToString::to_string)
             };
-            let line = Line {
+            let line = TransportConfig {
                 authority: Arc::new(authority),
                 node: NodeId(number),
                 disk: 0,
@@ -149,7 +153,7 @@ mod tests {
                 answer: say_nothing(),
             };
             let (context, (sender, arrived)) =
-                (NodeContext::new(number.into(), Drift::default()), unbounded_channel());
+                (NodeContext::new(number.into(), ClockDrift::default()), unbounded_channel());
             let deliver = move |from, _| sender.send(from).unwrap_or(());
             let connect = with_certificates(line, ttl, Arc::default());
             let transport = connect(&context, Arc::new(deliver)).unwrap();

@@ -14,7 +14,7 @@ mod stamp;
 
 pub use disk::LOCAL_BACKUPS;
 pub(crate) use line::renew_certificates;
-pub use line::{Line, over_quic, over_shared_quic, say_nothing};
-pub use plan::{Connect, LogFolder, OnFailure, Plan, Room, StartError};
-pub use running::{Running, die};
-pub use stamp::{FORMAT, Founder, Founding, Restoring, Stamp, StampError};
+pub use line::{TransportConfig, over_quic, over_shared_quic, say_nothing};
+pub use plan::{AssemblyConfig, ConnectTransport, DiskLimits, LogFolder, OnFailure, StartError};
+pub use running::{AssembledNode, die};
+pub use stamp::{DataDirIdentity, FORMAT, Founder, FoundingParameters, RestoreMarker, StampError};

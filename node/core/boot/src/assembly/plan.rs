@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::executor::Knobs;
+use cluster::executor::ExecutorLimits;
 use cluster::meta::Member;
 use cluster::transport::{NodeId, Transport};
 use engine::EngineError;
@@ -13,7 +13,7 @@ use entity::registry::Registry;
 use fdb::Fdb;
 use quic::endpoint::Deliver;
 use quic::identity::IdentityError;
-use raft::machine::Watch;
+use raft::machine::ApplyCallback;
 use raft::timing::Timing;
 use tasks::NodeContext;
 use wal::LogError;
@@ -22,7 +22,7 @@ use wal::folder::Folder;
 use super::stamp::StampError;
 
 /// Configuration of a node's parts.
-pub struct Plan {
+pub struct AssemblyConfig {
     /// The id of the node.
     pub node: NodeId,
     /// Its name, which its data folder says too.
@@ -42,19 +42,19 @@ pub struct Plan {
     /// Threads that run groups and shards, 1 at least.
     pub threads: usize,
     /// Opens the transport to the other nodes.
-    pub connect: Connect,
+    pub connect: ConnectTransport,
     /// The kinds of entities that the node runs.
     pub registry: Arc<Registry>,
     /// Limits of the executors.
-    pub knobs: Knobs,
+    pub knobs: ExecutorLimits,
     /// Time and sizes of the groups.
     pub timing: Timing,
     /// A node that is silent for so long is assigned no replicas.
     pub replace_after: Duration,
     /// Limits of disk usage and caches.
-    pub room: Room,
+    pub room: DiskLimits,
     /// Notified of every change of rows.
-    pub watch: Watch,
+    pub watch: ApplyCallback,
     /// Called with the reason of a fatal error. The node cannot be trusted from then on.
     pub on_failure: OnFailure,
 }
@@ -63,11 +63,12 @@ pub struct Plan {
 pub type OnFailure = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Opens the transport as a part of the node, and delivers incoming messages to the node.
-pub type Connect = Box<dyn FnOnce(&NodeContext, Deliver) -> Result<Arc<dyn Transport>, StartError>>;
+pub type ConnectTransport =
+    Box<dyn FnOnce(&NodeContext, Deliver) -> Result<Arc<dyn Transport>, StartError>>;
 
 /// Limits of a node's disk usage and caches.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Room {
+pub struct DiskLimits {
     /// Bytes of the log above which it is shortened: what a node reads again when it starts.
     pub log_bytes_max: u64,
     /// Below so many free bytes only deletes are accepted. The engine should refuse below half of it, so
@@ -77,7 +78,7 @@ pub struct Room {
     pub cache_bytes_max: usize,
 }
 
-impl Default for Room {
+impl Default for DiskLimits {
     fn default() -> Self {
         Self { log_bytes_max: 512 << 20, free_bytes_min: 1 << 30, cache_bytes_max: 64 << 20 }
     }

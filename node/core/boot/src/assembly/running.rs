@@ -14,14 +14,14 @@ use runtime::costs::{Class, Costs};
 use runtime::disk::Disk;
 use runtime::follow::follower::Follower;
 use runtime::node::{Node, Setup};
-use tasks::{Drift, NodeContext, Offload, Priority, Shared};
+use tasks::{ClockDrift, NodeContext, Offload, Priority, Shared};
 use tokio::runtime::{Builder, Handle, Runtime};
 use wal::thread::WriterThread;
 use wal::{Appender, Writer};
 
 use super::disk;
-use super::plan::{OnFailure, Plan, StartError};
-use super::stamp::Stamp;
+use super::plan::{AssemblyConfig, OnFailure, StartError};
+use super::stamp::DataDirIdentity;
 use crate::watchdog::Watchdog;
 use crate::world::{self, SystemClock};
 
@@ -56,7 +56,7 @@ const READ_CACHE_PERIODS: u32 = 20;
 ///
 /// | threads             | do                                                              |
 /// |---------------------|-----------------------------------------------------------------|
-/// | [`Plan::threads`]   | replication of all groups, shards, requests: all that never waits |
+/// | [`AssemblyConfig::threads`]   | replication of all groups, shards, requests: all that never waits |
 /// | 1, `log`            | writes and fsyncs of the log, and whom they tell                |
 /// | up to 4, on demand  | what waits for the disk of the rows: flushes, installs          |
 /// | `handlers`, on demand | slow handlers, beside their shards                            |
@@ -66,7 +66,7 @@ const READ_CACHE_PERIODS: u32 = 20;
 ///
 /// Groups and shards share threads on purpose. A record passes through both several times, and each
 /// change of threads costs as much as handling some commands does.
-pub struct Running {
+pub struct AssembledNode {
     runtime: Runtime,
     node: Node,
     /// The node as the transport sees it, for incoming messages.
@@ -76,14 +76,14 @@ pub struct Running {
     log: WriterThread,
 }
 
-impl Running {
+impl AssembledNode {
     /// Opens what a node has stored, and starts it. Call it outside of every runtime.
     ///
     /// # Errors
     ///
     /// [`StartError`]; nothing runs then.
-    pub fn start(plan: Plan) -> Result<Self, StartError> {
-        Stamp::check(&plan.folder, &plan.cluster, &plan.name, world::disk())?;
+    pub fn start(plan: AssemblyConfig) -> Result<Self, StartError> {
+        DataDirIdentity::check(&plan.folder, &plan.cluster, &plan.name, world::disk())?;
         let watchdog = Arc::new(Watchdog::start(&plan)?);
         let engine = engine_fjall::Options { turn: plan.node.0, ..plan.engine };
         let engine: Arc<dyn Engine> = Arc::new(open_rows(&plan.folder.join("rows"), engine)?);
@@ -113,7 +113,7 @@ impl Running {
             }
         });
         let (context, node) = runtime.block_on(async {
-            let context = NodeContext::new(world::chance(), Drift::default());
+            let context = NodeContext::new(world::chance(), ClockDrift::default());
             let transport = (plan.connect)(&context, deliver)?;
             let (folder, failed) = (plan.folder.clone(), Arc::clone(&plan.on_failure));
             disk.set_reserve(plan.room.free_bytes_min);

@@ -24,7 +24,7 @@ const LOST_AND_FOUND: &str = "lost+found";
 /// Identity of a data folder: its cluster, node and disk.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
-pub struct Stamp {
+pub struct DataDirIdentity {
     /// The form of the folder. A later release may write another one.
     pub format: u32,
     /// The cluster, by its name.
@@ -37,7 +37,7 @@ pub struct Stamp {
     /// The number of the node, once it has one.
     pub number: Option<u32>,
     /// Founding parameters. None on a node that has joined one.
-    pub founding: Option<Founding>,
+    pub founding: Option<FoundingParameters>,
     /// Starts of the node on this folder.
     #[serde(default, skip_serializing_if = "is_unused")]
     pub starts: Starts,
@@ -56,7 +56,7 @@ pub struct Stamp {
 
 /// Parameters for founding a cluster, equal on all founders.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Founding {
+pub struct FoundingParameters {
     /// Number of shards that hold entities.
     pub shards: u32,
     /// Replication factor of each shard.
@@ -65,12 +65,12 @@ pub struct Founding {
     pub founders: Vec<Founder>,
     /// The backup that the cluster begins with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub restore: Option<Restoring>,
+    pub restore: Option<RestoreMarker>,
 }
 
 /// A restore from a backup.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Restoring {
+pub struct RestoreMarker {
     /// Backup target that the first founder reads.
     pub target: String,
     /// The latest moment that was asked for.
@@ -92,7 +92,7 @@ pub struct Restoring {
 pub struct Founder {
     /// Its name.
     pub name: String,
-    /// Its disk, as in [`Stamp::disk`].
+    /// Its disk, as in [`DataDirIdentity::disk`].
     pub disk: String,
     /// Its zone; empty if there are none.
     pub zone: String,
@@ -165,7 +165,7 @@ pub enum StampError {
     Unstamped(PathBuf),
 }
 
-impl Stamp {
+impl DataDirIdentity {
     /// Checks that a folder belongs to `node` of `cluster`. A folder that is new, or empty, does from
     /// now on; `disk` names it then.
     ///
@@ -261,7 +261,7 @@ impl Stamp {
         &mut self,
         folder: &Path,
         number: u32,
-        founding: Option<Founding>,
+        founding: Option<FoundingParameters>,
     ) -> Result<(), StampError> {
         (self.number, self.founding, self.awaits_restore) = (Some(number), founding, false);
         self.put(folder)
@@ -351,26 +351,26 @@ mod tests {
             std::env::temp_dir().join(format!("roost-stamp-{}-{name}", std::process::id()));
         fs::remove_dir_all(&folder).ok();
         fs::create_dir_all(folder.join(LOST_AND_FOUND)).unwrap();
-        Stamp::check(&folder, "home", "n1", 7).unwrap();
+        DataDirIdentity::check(&folder, "home", "n1", 7).unwrap();
         Temporary(folder)
     }
 
     fn code(folder: &Temporary, whose: (&str, &str)) -> String {
-        let error = Stamp::check(&folder.0, whose.0, whose.1, 8).unwrap_err().to_string();
+        let error = DataDirIdentity::check(&folder.0, whose.0, whose.1, 8).unwrap_err().to_string();
         error.split(':').next().unwrap().to_owned()
     }
 
     #[test]
     fn a_folder_keeps_its_disk() {
         let folder = stamped("keeps");
-        let again = Stamp::check(&folder.0, "home", "n1", 8).unwrap();
+        let again = DataDirIdentity::check(&folder.0, "home", "n1", 8).unwrap();
         assert_eq!(again.disk, format!("{:032x}", 7));
     }
 
     #[test]
     fn a_folder_keeps_its_number() {
         let folder = stamped("number");
-        let mut stamp = Stamp::check(&folder.0, "home", "n1", 8).unwrap();
+        let mut stamp = DataDirIdentity::check(&folder.0, "home", "n1", 8).unwrap();
         assert_eq!(stamp.number, None);
         let founder = Founder {
             name: "n1".to_owned(),
@@ -380,9 +380,10 @@ mod tests {
             address: "localhost:7400".to_owned(),
             release: 1,
         };
-        let founding = Founding { shards: 8, copies: 3, founders: vec![founder], restore: None };
+        let founding =
+            FoundingParameters { shards: 8, copies: 3, founders: vec![founder], restore: None };
         stamp.settle(&folder.0, 3, Some(founding)).unwrap();
-        assert_eq!(Stamp::check(&folder.0, "home", "n1", 8).unwrap(), stamp);
+        assert_eq!(DataDirIdentity::check(&folder.0, "home", "n1", 8).unwrap(), stamp);
     }
 
     #[test]
@@ -401,7 +402,8 @@ mod tests {
         let cases =
             [(("home", "n2"), "--name n1, or name = \"n1\""), (("away", "n1"), "--cluster home,")];
         for (whose, expected) in cases {
-            let error = Stamp::check(&folder.0, whose.0, whose.1, 8).unwrap_err().to_string();
+            let error =
+                DataDirIdentity::check(&folder.0, whose.0, whose.1, 8).unwrap_err().to_string();
             assert!(error.contains(expected) && !error.contains("empty"), "{error}");
         }
     }
@@ -416,7 +418,7 @@ mod tests {
     #[test]
     fn what_was_written_before_the_first_release_is_refused() {
         let folder = stamped("older");
-        let mut stamp = Stamp::check(&folder.0, "home", "n1", 8).unwrap();
+        let mut stamp = DataDirIdentity::check(&folder.0, "home", "n1", 8).unwrap();
         stamp.format = 1;
         stamp.put(&folder.0).unwrap();
         assert_eq!(code(&folder, ("home", "n1")), "data_folder_older");
@@ -428,9 +430,9 @@ mod tests {
         let seeds = [fs::read(folder.0.join(FILE)).unwrap()];
         fuzz::target("stamp").seeds(seeds).run(|bytes| {
             let text = String::from_utf8_lossy(bytes);
-            if let Ok(stamp) = Stamp::read(&folder.0, &text) {
+            if let Ok(stamp) = DataDirIdentity::read(&folder.0, &text) {
                 let text = serde_json::to_string(&stamp).unwrap();
-                assert_eq!(Stamp::read(&folder.0, &text).unwrap(), stamp);
+                assert_eq!(DataDirIdentity::read(&folder.0, &text).unwrap(), stamp);
             }
         });
     }
@@ -440,7 +442,7 @@ mod tests {
     fn a_restore_of_release_3_is_written_as_it_was() {
         let old =
             serde_json::json!({ "target": "/a", "until": null, "at": Time(7), "incarnation": 2 });
-        assert_eq!(serde_json::json!(Restoring::deserialize(&old).unwrap()), old);
+        assert_eq!(serde_json::json!(RestoreMarker::deserialize(&old).unwrap()), old);
     }
 
     #[test]
@@ -451,7 +453,7 @@ mod tests {
             let mut broken = sound.clone();
             broken[at] ^= 1;
             fs::write(folder.0.join(FILE), &broken).unwrap();
-            let checked = Stamp::check(&folder.0, "home", "n1", 8);
+            let checked = DataDirIdentity::check(&folder.0, "home", "n1", 8);
             // Space between words may break as it likes.
             let is_same = checked.as_ref().is_ok_and(|it| it.disk == format!("{:032x}", 7));
             assert!(checked.is_err() || is_same && sound[at].is_ascii_whitespace(), "byte {at}");

@@ -17,10 +17,10 @@ use runtime::router::Router;
 
 use super::locate::locate;
 use super::old_peers;
-use super::presence::{Answer, record};
-use super::reception::Reception;
+use super::presence::{DiscoveryResponse, record};
+use super::reception::JoinHandler;
 use super::returning::{ReturnError, join_through, refusal_by_peers};
-use crate::assembly::{Founder, Stamp};
+use crate::assembly::{DataDirIdentity, Founder};
 
 /// Retry interval for requests to the meta group.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -29,7 +29,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// What a node registers in the meta group.
-pub struct Announcement {
+pub struct NodeRegistration {
     /// Its number.
     pub number: NodeId,
     /// Its member record. An empty address keeps the previous one, unless the node is now only at one of `peers`.
@@ -37,11 +37,11 @@ pub struct Announcement {
     /// The setting `peers`.
     pub peers: Vec<String>,
     /// The addresses of all nodes.
-    pub reception: Reception,
+    pub reception: JoinHandler,
     /// The cluster, by its name.
     pub cluster: String,
     /// Its data folder, with the stamp.
-    pub folder: (PathBuf, Stamp),
+    pub folder: (PathBuf, DataDirIdentity),
     /// Its endpoint.
     pub quic: Quic,
     /// The catalog of its program.
@@ -50,7 +50,7 @@ pub struct Announcement {
 
 /// Founds the cluster with the other founders, if there is none yet; then keeps this node's record up to
 /// date. Ends with the reason when the cluster rejects the node.
-pub async fn announce(router: Router, mut said: Announcement) -> String {
+pub async fn announce(router: Router, mut said: NodeRegistration) -> String {
     let (quic, stamp, number) = (said.quic.clone(), said.folder.1.clone(), said.number);
     let (catalog, reception, peers) =
         (said.catalog.clone(), said.reception.clone(), said.peers.clone());
@@ -71,8 +71,8 @@ pub async fn announce(router: Router, mut said: Announcement) -> String {
 async fn check_start(
     router: &Router,
     quic: &Quic,
-    reception: &Reception,
-    stamp: &Stamp,
+    reception: &JoinHandler,
+    stamp: &DataDirIdentity,
     number: NodeId,
 ) -> Option<ReturnError> {
     let (context, start) = (router.peers().context(), stamp.starts.newest()?);
@@ -124,7 +124,7 @@ async fn register_program(router: &Router, node: NodeId, catalog: Option<&Catalo
     pending().await
 }
 
-async fn keep_record(router: &Router, said: &mut Announcement) -> String {
+async fn keep_record(router: &Router, said: &mut NodeRegistration) -> String {
     found(router, said).await;
     loop {
         // First of all: peers that do not know the address of the node do not answer it.
@@ -139,7 +139,7 @@ async fn keep_record(router: &Router, said: &mut Announcement) -> String {
 }
 
 /// Updates the cluster's record of this node, if it differs. Fails with the reason if the cluster rejects the node.
-async fn register(router: &Router, said: &mut Announcement) -> Result<(), String> {
+async fn register(router: &Router, said: &mut NodeRegistration) -> Result<(), String> {
     let Some(node) = changed(router, said) else { return Ok(()) };
     let stamp = &said.folder.1;
     let me = Founder { weight: node.weight, address: node.address.clone(), ..said.me.clone() };
@@ -157,11 +157,11 @@ async fn register(router: &Router, said: &mut Announcement) -> Result<(), String
     let too_old = MetaError::Refused(JoinError::TooOld).to_string();
     for peer in &peers {
         match join_through(&said.quic, stamp, &me, peer).await {
-            Some(Answer::Joined(_)) => break,
-            Some(Answer::Resume(Err(refusal @ ReturnError::Refused(_)))) => {
+            Some(DiscoveryResponse::Joined(_)) => break,
+            Some(DiscoveryResponse::Resume(Err(refusal @ ReturnError::Refused(_)))) => {
                 return Err(refused(said, refusal).to_string());
             }
-            Some(Answer::Refused(why)) if why == too_old => {
+            Some(DiscoveryResponse::Refused(why)) if why == too_old => {
                 return Err(JoinError::TooOld.problem().detail);
             }
             answer => tracing::warn!(peer, ?answer, "the peer did not register this node"),
@@ -171,7 +171,7 @@ async fn register(router: &Router, said: &mut Announcement) -> Result<(), String
 }
 
 /// Waits until there is a cluster, and founds it if this node is to.
-async fn found(router: &Router, said: &Announcement) {
+async fn found(router: &Router, said: &NodeRegistration) {
     let found = said.folder.1.founding.as_ref().map(|it| {
         let nodes = it.founders.iter().map(record).collect();
         Found { name: said.cluster.clone(), shards: it.shards, copies: it.copies, nodes }
@@ -200,7 +200,7 @@ async fn found(router: &Router, said: &Announcement) {
 
 /// Reports this start to the cluster, unless it is acknowledged already. Refuses if the node has started
 /// somewhere else since.
-async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnError> {
+async fn resume(router: &Router, said: &mut NodeRegistration) -> Result<(), ReturnError> {
     let (number, (folder, stamp)) = (said.number, &mut said.folder);
     let known = router.roster().starts.get(&number).copied();
     if known == stamp.starts.newest() {
@@ -230,7 +230,7 @@ async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnEr
 }
 
 /// Removes a refused start from the data folder. That of a doubled process stays, since the cluster may yet accept it.
-fn refused(said: &mut Announcement, refusal: ReturnError) -> ReturnError {
+fn refused(said: &mut NodeRegistration, refusal: ReturnError) -> ReturnError {
     let (folder, stamp) = &mut said.folder;
     if matches!(refusal, ReturnError::Refused(_))
         && let Err(error) = stamp.take_start_back(folder)
@@ -240,7 +240,7 @@ fn refused(said: &mut Announcement, refusal: ReturnError) -> ReturnError {
     refusal
 }
 
-fn peer_addresses(router: &Router, reception: &Reception, number: NodeId) -> Vec<String> {
+fn peer_addresses(router: &Router, reception: &JoinHandler, number: NodeId) -> Vec<String> {
     let cluster = router.roster();
     cluster
         .nodes
@@ -252,7 +252,7 @@ fn peer_addresses(router: &Router, reception: &Reception, number: NodeId) -> Vec
 
 /// The new record of this node, if it differs from the cluster's. Its share of the shards is kept: only
 /// operators change that.
-fn changed(router: &Router, said: &Announcement) -> Option<NodeRecord> {
+fn changed(router: &Router, said: &NodeRegistration) -> Option<NodeRecord> {
     let (cluster, number, me) = (router.roster(), said.number, &said.me);
     let Some(known) = cluster.nodes.get(&number) else {
         // Without such a node this one has not heard yet that it has joined.

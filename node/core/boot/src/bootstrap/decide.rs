@@ -3,18 +3,18 @@
 
 use cluster::meta::api::FOUNDERS_MAX;
 
-use super::presence::{Presence, Stage};
-use crate::assembly::{Founder, Founding};
+use super::presence::{BootstrapStage, PeerStatus};
+use crate::assembly::{Founder, FoundingParameters};
 
 /// The next step of the bootstrap.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Decision {
+pub enum BootstrapDecision {
     /// Take part in founding the cluster, as this number.
     Begin {
         /// The number.
         number: u32,
         /// How it is founded.
-        founding: Founding,
+        founding: FoundingParameters,
     },
     /// Ask the node at this address to be let in.
     Join(String),
@@ -23,14 +23,14 @@ pub enum Decision {
 }
 
 /// A peer's address, and its answer.
-pub(super) type Said = (String, Result<Presence, String>);
+pub(super) type PeerResponse = (String, Result<PeerStatus, String>);
 
 /// Decides the next step. Only the first peer founds a cluster, and only when all peers answer, are empty,
 /// and have the same list of peers: otherwise two clusters could form, each of them sound.
-pub fn decide(me: &Presence, said: &[Said]) -> Decision {
+pub fn decide(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
     let there = || said.iter().filter_map(|(address, it)| Some((address, it.as_ref().ok()?)));
     if let Some((address, _)) = there().find(|(_, it)| it.name == me.name && it.disk != me.disk) {
-        return Decision::Wait(format!(
+        return BootstrapDecision::Wait(format!(
             "the node at {address} is called {} too: give one of them another name with --name",
             me.name
         ));
@@ -38,21 +38,21 @@ pub fn decide(me: &Presence, said: &[Said]) -> Decision {
     if let Some((address, _)) =
         there().find(|(_, it)| it.foundationdb.is_some() != me.foundationdb.is_some())
     {
-        return Decision::Wait(format!(
+        return BootstrapDecision::Wait(format!(
             "the node at {address} has another `ledger`: all need the same"
         ));
     }
-    if let Some((address, _)) = there().find(|(_, it)| it.stage == Stage::Founded) {
-        return Decision::Join(address.clone());
+    if let Some((address, _)) = there().find(|(_, it)| it.stage == BootstrapStage::Founded) {
+        return BootstrapDecision::Join(address.clone());
     }
     let founding = there().find_map(|(address, it)| match &it.stage {
-        Stage::Founding(founding) => Some((address, founding)),
-        Stage::Empty | Stage::Founded => None,
+        BootstrapStage::Founding(founding) => Some((address, founding)),
+        BootstrapStage::Empty | BootstrapStage::Founded => None,
     });
     if let Some((address, founding)) = founding {
         return match place(&founding.founders, me) {
             Some(number) => begin(me, number, founding.clone()),
-            None => Decision::Wait(format!(
+            None => BootstrapDecision::Wait(format!(
                 "the node at {address} founds a cluster that does not include this node"
             )),
         };
@@ -61,34 +61,38 @@ pub fn decide(me: &Presence, said: &[Said]) -> Decision {
 }
 
 /// The number of a founder.
-fn place(founders: &[Founder], me: &Presence) -> Option<u32> {
+fn place(founders: &[Founder], me: &PeerStatus) -> Option<u32> {
     let at = founders.iter().position(|it| it.name == me.name && it.disk == me.disk)?;
     u32::try_from(at + 1).ok()
 }
 
 /// Founds a cluster, if this node is the first peer and all peers have answered.
-fn found(me: &Presence, said: &[Said]) -> Decision {
-    let absent = |(address, it): &Said| it.as_ref().err().map(|why| format!("{address}: {why}"));
+fn found(me: &PeerStatus, said: &[PeerResponse]) -> BootstrapDecision {
+    let absent =
+        |(address, it): &PeerResponse| it.as_ref().err().map(|why| format!("{address}: {why}"));
     let absent: Vec<_> = said.iter().filter_map(absent).collect();
     if !absent.is_empty() {
-        return Decision::Wait(format!("not all peers are reachable: {}", absent.join("; ")));
+        return BootstrapDecision::Wait(format!(
+            "not all peers are reachable: {}",
+            absent.join("; ")
+        ));
     }
-    let is_me = |(_, it): &Said| it.as_ref().is_ok_and(|it| it.disk == me.disk);
+    let is_me = |(_, it): &PeerResponse| it.as_ref().is_ok_and(|it| it.disk == me.disk);
     let Some(own) = said.iter().position(is_me) else {
-        return Decision::Wait(
+        return BootstrapDecision::Wait(
             "none of --peers is this node, and there is no cluster yet".to_owned(),
         );
     };
     let there = || said.iter().filter_map(|(address, it)| Some((address, it.as_ref().ok()?)));
     if let Some((address, other)) = there().find(|(_, it)| it.peers != me.peers) {
-        return Decision::Wait(format!(
+        return BootstrapDecision::Wait(format!(
             "the node at {address} was started with other peers, {}: all need the same, in the same \
              order",
             other.peers.join(",")
         ));
     }
     if own > 0 {
-        return Decision::Wait(format!(
+        return BootstrapDecision::Wait(format!(
             "waiting for the node at {} to found the cluster",
             said[0].0
         ));
@@ -96,37 +100,44 @@ fn found(me: &Presence, said: &[Said]) -> Decision {
     let mut founders: Vec<Founder> = Vec::new();
     for (address, it) in there() {
         if let Some(same) = founders.iter().find(|known| known.disk == it.disk) {
-            return Decision::Wait(format!("{} and {address} are the same node", same.address));
+            return BootstrapDecision::Wait(format!(
+                "{} and {address} are the same node",
+                same.address
+            ));
         }
         if founders.iter().any(|known| known.name == it.name) {
-            return Decision::Wait(format!("two nodes are called {}: see --name", it.name));
+            return BootstrapDecision::Wait(format!(
+                "two nodes are called {}: see --name",
+                it.name
+            ));
         }
         founders.push(it.at(address));
     }
     // The others join.
     founders.truncate(FOUNDERS_MAX);
-    let founding = Founding { shards: me.shards, copies: me.copies, founders, restore: None };
+    let founding =
+        FoundingParameters { shards: me.shards, copies: me.copies, founders, restore: None };
     begin(me, 1, founding)
 }
 
 /// Takes part in a founding, unless its founders have different releases: they would not agree on the defaults.
-fn begin(me: &Presence, number: u32, founding: Founding) -> Decision {
+fn begin(me: &PeerStatus, number: u32, founding: FoundingParameters) -> BootstrapDecision {
     if let Some(other) = founding.founders.iter().find(|it| it.release != me.release) {
-        return Decision::Wait(format!(
+        return BootstrapDecision::Wait(format!(
             "the founder at {} has release {}, and this node {}: start all founders with the same \
              version and empty data folders",
             other.address, other.release, me.release
         ));
     }
-    Decision::Begin { number, founding }
+    BootstrapDecision::Begin { number, founding }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn node(name: &str) -> Presence {
-        Presence {
+    fn node(name: &str) -> PeerStatus {
+        PeerStatus {
             name: name.to_owned(),
             disk: format!("disk of {name}"),
             zone: String::new(),
@@ -137,29 +148,29 @@ mod tests {
             copies: 3,
             foundationdb: None,
             is_founded_safe: false,
-            stage: Stage::Empty,
+            stage: BootstrapStage::Empty,
         }
     }
 
-    fn said(nodes: [Option<Presence>; 3]) -> Vec<Said> {
+    fn said(nodes: [Option<PeerStatus>; 3]) -> Vec<PeerResponse> {
         let absent = || "no answer".to_owned();
         let names = ["a", "b", "c"].map(str::to_owned);
         names.into_iter().zip(nodes.map(|it| it.ok_or_else(absent))).collect()
     }
 
-    fn all() -> [Option<Presence>; 3] {
+    fn all() -> [Option<PeerStatus>; 3] {
         ["a", "b", "c"].map(|it| Some(node(it)))
     }
 
-    fn founding() -> Founding {
+    fn founding() -> FoundingParameters {
         let founders = ["a", "b", "c"].map(|it| node(it).at(it)).to_vec();
-        Founding { shards: 8, copies: 3, founders, restore: None }
+        FoundingParameters { shards: 8, copies: 3, founders, restore: None }
     }
 
-    fn wait(decision: Decision) -> String {
+    fn wait(decision: BootstrapDecision) -> String {
         match decision {
-            Decision::Wait(why) => why,
-            other @ (Decision::Begin { .. } | Decision::Join(_)) => {
+            BootstrapDecision::Wait(why) => why,
+            other @ (BootstrapDecision::Begin { .. } | BootstrapDecision::Join(_)) => {
                 panic!("it does not wait: {other:?}")
             }
         }
@@ -167,7 +178,7 @@ mod tests {
 
     #[test]
     fn the_first_founds_when_all_are_there_and_empty() {
-        let begin = Decision::Begin { number: 1, founding: founding() };
+        let begin = BootstrapDecision::Begin { number: 1, founding: founding() };
         assert_eq!(decide(&node("a"), &said(all())), begin);
         let why = wait(decide(&node("b"), &said(all())));
         assert_eq!(why, "waiting for the node at a to found the cluster");
@@ -177,8 +188,8 @@ mod tests {
     fn the_first_five_of_more_peers_are_the_founders() {
         let said = ["a", "b", "c", "d", "e", "f"].map(|it| (it.to_owned(), Ok(node(it))));
         let founders = ["a", "b", "c", "d", "e"].map(|it| node(it).at(it)).to_vec();
-        let founding = Founding { founders, ..founding() };
-        assert_eq!(decide(&node("a"), &said), Decision::Begin { number: 1, founding });
+        let founding = FoundingParameters { founders, ..founding() };
+        assert_eq!(decide(&node("a"), &said), BootstrapDecision::Begin { number: 1, founding });
     }
 
     #[test]
@@ -192,22 +203,25 @@ mod tests {
 
     #[test]
     fn peers_join_the_founder_that_listed_them() {
-        let first = Presence { stage: Stage::Founding(founding()), ..node("a") };
+        let first = PeerStatus { stage: BootstrapStage::Founding(founding()), ..node("a") };
         let [_, b, _] = all();
         let heard = said([Some(first), b, None]);
-        assert_eq!(decide(&node("b"), &heard), Decision::Begin { number: 2, founding: founding() });
-        let wiped = Presence { disk: "another".to_owned(), ..node("c") };
+        assert_eq!(
+            decide(&node("b"), &heard),
+            BootstrapDecision::Begin { number: 2, founding: founding() }
+        );
+        let wiped = PeerStatus { disk: "another".to_owned(), ..node("c") };
         assert!(wait(decide(&wiped, &heard)).contains("does not include this node"));
     }
 
     #[test]
     fn founders_of_different_releases_wait() {
         let [a, b, _] = all();
-        let newer = Presence { release: 2, ..node("c") };
+        let newer = PeerStatus { release: 2, ..node("c") };
         let why = wait(decide(&node("a"), &said([a, b.clone(), Some(newer.clone())])));
         assert!(why.starts_with("the founder at c has release 2, and this node 1"), "{why}");
 
-        let first = Presence { stage: Stage::Founding(founding()), ..node("a") };
+        let first = PeerStatus { stage: BootstrapStage::Founding(founding()), ..node("a") };
         let why = wait(decide(&newer, &said([Some(first), b, None])));
         assert!(why.starts_with("the founder at a has release 1, and this node 2"), "{why}");
     }
@@ -215,24 +229,27 @@ mod tests {
     #[test]
     fn a_cluster_that_there_is_is_joined() {
         let [a, b, _] = all();
-        let founded = Presence { stage: Stage::Founded, ..node("c") };
+        let founded = PeerStatus { stage: BootstrapStage::Founded, ..node("c") };
         let heard = said([a, b, Some(founded)]);
-        assert_eq!(decide(&node("a"), &heard), Decision::Join("c".to_owned()));
-        let twin = Presence { disk: "another".to_owned(), ..node("c") };
+        assert_eq!(decide(&node("a"), &heard), BootstrapDecision::Join("c".to_owned()));
+        let twin = PeerStatus { disk: "another".to_owned(), ..node("c") };
         assert!(wait(decide(&twin, &heard)).contains("give one of them another name"));
     }
 
     #[test]
     fn what_cannot_be_right_waits() {
-        let twin = Presence { disk: "another".to_owned(), ..node("a") };
+        let twin = PeerStatus { disk: "another".to_owned(), ..node("a") };
         let [a, b, c] = all();
         let why = wait(decide(&node("a"), &said([a.clone(), Some(twin), c.clone()])));
         assert!(why.contains("give one of them another name"), "{why}");
-        let other = Presence { peers: vec!["b".to_owned()], ..node("c") };
+        let other = PeerStatus { peers: vec!["b".to_owned()], ..node("c") };
         let why = wait(decide(&node("a"), &said([a.clone(), b.clone(), Some(other)])));
         assert!(why.contains("started with other peers"), "{why}");
-        let other =
-            Presence { foundationdb: Some("id".to_owned()), stage: Stage::Founded, ..node("c") };
+        let other = PeerStatus {
+            foundationdb: Some("id".to_owned()),
+            stage: BootstrapStage::Founded,
+            ..node("c")
+        };
         assert!(
             wait(decide(&node("a"), &said([a.clone(), b, Some(other)])))
                 .contains("another `ledger`")

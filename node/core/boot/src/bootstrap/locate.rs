@@ -11,8 +11,8 @@ use futures::future::join_all;
 use quic::endpoint::Quic;
 use runtime::router::Router;
 
-use super::presence::{Answer, Question, decode, disk_id, encode};
-use super::reception::Reception;
+use super::presence::{DiscoveryRequest, DiscoveryResponse, decode, disk_id, encode};
+use super::reception::JoinHandler;
 
 /// Pause before each search. The first one leaves time to reach the nodes that have not moved.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -30,7 +30,7 @@ const OWN_MISSES_MIN: u32 = 2;
 pub(super) async fn locate(
     router: &Router,
     quic: &Quic,
-    reception: &Reception,
+    reception: &JoinHandler,
     peers: &[String],
     finds_itself: bool,
 ) -> Infallible {
@@ -81,7 +81,8 @@ struct FoundNode<'a> {
 }
 
 async fn identify<'a>(quic: &Quic, address: &'a str) -> Option<FoundNode<'a>> {
-    let (node, answer) = quic.ask(address, encode(&Question::Who), ANSWER_MAX).await.ok()?;
-    let Ok(Answer::Here(presence)) = decode(&answer) else { return None };
+    let (node, answer) =
+        quic.ask(address, encode(&DiscoveryRequest::Who), ANSWER_MAX).await.ok()?;
+    let Ok(DiscoveryResponse::Here(presence)) = decode(&answer) else { return None };
     Some(FoundNode { address, node, disk: disk_id(&presence.disk) })
 }

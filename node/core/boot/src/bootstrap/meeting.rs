@@ -11,18 +11,18 @@ use cluster::transport::NodeId;
 use entity::application::Catalog;
 use entity::{Problem, Release};
 use futures::future::join_all;
-use quic::endpoint::{Quic, Setup, system_socket};
+use quic::endpoint::{Quic, QuicSetup, system_socket};
 use quic::identity::{Authority, IdentityError, UNASSIGNED};
 use quic::limits::CERTIFICATE_TTL;
-use tasks::{Drift, NodeContext};
+use tasks::{ClockDrift, NodeContext};
 use tokio::runtime::Builder;
 use tokio::time::timeout;
 
-use super::decide::{Decision, Said, decide};
+use super::decide::{BootstrapDecision, PeerResponse, decide};
 use super::old_peers;
-use super::presence::{Answer, Presence, Question, decode, disk_id, encode};
+use super::presence::{DiscoveryRequest, DiscoveryResponse, PeerStatus, decode, disk_id, encode};
 use super::returning::{ReturnError, come_back};
-use crate::assembly::{Founding, Stamp, StampError, renew_certificates};
+use crate::assembly::{DataDirIdentity, FoundingParameters, StampError, renew_certificates};
 use crate::world;
 
 /// Timeout for a peer's answer.
@@ -41,13 +41,13 @@ const FAREWELL_MAX: Duration = Duration::from_millis(50);
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Inputs of peer discovery.
-pub struct Meeting<'a> {
+pub struct DiscoveryConfig<'a> {
     /// Its data folder.
     pub folder: &'a Path,
     /// The folder's stamp. The node's number and the founders are added to it.
-    pub stamp: &'a mut Stamp,
+    pub stamp: &'a mut DataDirIdentity,
     /// The identity of this node.
-    pub me: Presence,
+    pub me: PeerStatus,
     /// The catalog of its program.
     pub catalog: Option<&'a Catalog>,
     /// Its advertised address. If empty, the address of the peer that turns out to be this node is used.
@@ -63,7 +63,7 @@ pub struct Meeting<'a> {
 }
 
 /// Adds a backup to a founding, or says why it cannot be restored.
-pub type PrepareRestore<'a> = &'a dyn Fn(&mut Founding) -> Result<(), Problem>;
+pub type PrepareRestore<'a> = &'a dyn Fn(&mut FoundingParameters) -> Result<(), Problem>;
 
 /// Why founding or joining a cluster failed.
 #[derive(Debug, thiserror::Error)]
@@ -111,7 +111,7 @@ pub enum MeetingError {
 }
 
 /// The number of a node, the founding if it takes part in one, and what it has learnt of the cluster.
-type Met = (u32, Option<Founding>, ClusterFacts);
+type DiscoveryOutcome = (u32, Option<FoundingParameters>, ClusterFacts);
 
 /// What all nodes of a cluster have in their stamps.
 struct ClusterFacts {
@@ -125,10 +125,20 @@ struct ClusterFacts {
 /// # Errors
 ///
 /// [`MeetingError`]. Waiting is no error: it is reported, and goes on.
-pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
-    let Meeting { folder, stamp, me, catalog, advertise, authority, socket, waits, restore } =
-        meeting;
-    let (node, here) = (stamp.number.map_or(UNASSIGNED, NodeId), Answer::Here(me.clone().into()));
+pub fn meet(meeting: DiscoveryConfig<'_>) -> Result<NodeId, MeetingError> {
+    let DiscoveryConfig {
+        folder,
+        stamp,
+        me,
+        catalog,
+        advertise,
+        authority,
+        socket,
+        waits,
+        restore,
+    } = meeting;
+    let (node, here) =
+        (stamp.number.map_or(UNASSIGNED, NodeId), DiscoveryResponse::Here(me.clone().into()));
     let way =
         DiscoveryEndpoint { authority, node, disk: disk_id(&me.disk), socket, here: encode(&here) };
     if let Some(number) = stamp.number {
@@ -156,7 +166,7 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
         ask_until_clear(quic, context, &me, catalog, join, waits).await
     };
     let decided = way.open(meet)?.and_then(|(number, mut founding, facts)| {
-        if let (Some(prepare), Some(founding @ Founding { restore: None, .. })) =
+        if let (Some(prepare), Some(founding @ FoundingParameters { restore: None, .. })) =
             (restore, &mut founding)
         {
             if number != 1 {
@@ -193,8 +203,8 @@ impl DiscoveryEndpoint<'_> {
         let identity = authority.issue(node, issued_at)?;
         let runtime = Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
-            let context = NodeContext::new(world::chance(), Drift::default());
-            let setup = Setup {
+            let context = NodeContext::new(world::chance(), ClockDrift::default());
+            let setup = QuicSetup {
                 context: context.clone(),
                 identity,
                 disk,
@@ -226,11 +236,14 @@ impl DiscoveryEndpoint<'_> {
 
 fn answer(question: &[u8], here: Bytes) -> Bytes {
     match decode(question) {
-        Ok(Question::Who) => here,
+        Ok(DiscoveryRequest::Who) => here,
         Ok(
-            Question::Join(_) | Question::Return(_) | Question::Resume(_) | Question::Program(_),
-        ) => encode(&Answer::Refused("this node is still starting".to_owned())),
-        Err(why) => encode(&Answer::Refused(why)),
+            DiscoveryRequest::Join(_)
+            | DiscoveryRequest::Return(_)
+            | DiscoveryRequest::Resume(_)
+            | DiscoveryRequest::Program(_),
+        ) => encode(&DiscoveryResponse::Refused("this node is still starting".to_owned())),
+        Err(why) => encode(&DiscoveryResponse::Refused(why)),
     }
 }
 
@@ -238,24 +251,24 @@ fn answer(question: &[u8], here: Bytes) -> Bytes {
 async fn ask_until_clear(
     quic: &Quic,
     context: &NodeContext,
-    me: &Presence,
+    me: &PeerStatus,
     catalog: Option<&Catalog>,
     advertise: Option<&str>,
     waits: &dyn Fn(&str),
-) -> Result<Met, MeetingError> {
+) -> Result<DiscoveryOutcome, MeetingError> {
     let (mut reported, mut at) = (String::new(), context.now());
     loop {
         let said = join_all(me.peers.iter().map(|peer| who(quic, peer))).await;
         old_peers::check(said.iter().flat_map(|it| &it.1), Release::OLDEST)?;
         let why = match decide(me, &said) {
-            Decision::Begin { number, founding } => {
+            BootstrapDecision::Begin { number, founding } => {
                 // Random, and no other founding has it.
                 let foundationdb =
                     me.foundationdb.as_ref().map(|_| founding.founders[0].disk.clone());
                 let facts = ClusterFacts { foundationdb, is_founded_safe: true };
                 return Ok((number, Some(founding), facts));
             }
-            Decision::Join(address) => {
+            BootstrapDecision::Join(address) => {
                 let exists = || {
                     MeetingError::ClusterExists(format!(
                         "the node at {address} belongs to a cluster"
@@ -281,7 +294,7 @@ async fn ask_until_clear(
                     Err(why) => format!("the node at {address} refuses this node: {why}"),
                 }
             }
-            Decision::Wait(why) => why,
+            BootstrapDecision::Wait(why) => why,
         };
         if why != reported || context.now() - at >= REPORT_INTERVAL {
             waits(&why);
@@ -291,13 +304,14 @@ async fn ask_until_clear(
     }
 }
 
-async fn who(quic: &Quic, address: &str) -> Said {
-    let asked = quic.ask(address, encode(&Question::Who), ANSWER_MAX).await;
+async fn who(quic: &Quic, address: &str) -> PeerResponse {
+    let asked = quic.ask(address, encode(&DiscoveryRequest::Who), ANSWER_MAX).await;
     let said = asked.and_then(|(_, answer)| match decode(&answer)? {
-        Answer::Here(presence) => Ok(*presence),
-        Answer::Joined(_) | Answer::Refused(_) | Answer::Resume(_) | Answer::Program(_) => {
-            Err("no valid identity in the answer".to_owned())
-        }
+        DiscoveryResponse::Here(presence) => Ok(*presence),
+        DiscoveryResponse::Joined(_)
+        | DiscoveryResponse::Refused(_)
+        | DiscoveryResponse::Resume(_)
+        | DiscoveryResponse::Program(_) => Err("no valid identity in the answer".to_owned()),
     });
     (address.to_owned(), said)
 }
@@ -308,9 +322,10 @@ async fn check_program(
     address: &str,
     catalog: Option<&Catalog>,
 ) -> Result<Result<(), String>, MeetingError> {
-    let asked = quic.ask(address, encode(&Question::Program(catalog.cloned())), ANSWER_MAX).await;
-    match asked.and_then(|(_, answer)| decode::<Answer>(&answer)) {
-        Ok(Answer::Program(verdict)) => verdict.map(Ok).map_err(MeetingError::Program),
+    let asked =
+        quic.ask(address, encode(&DiscoveryRequest::Program(catalog.cloned())), ANSWER_MAX).await;
+    match asked.and_then(|(_, answer)| decode::<DiscoveryResponse>(&answer)) {
+        Ok(DiscoveryResponse::Program(verdict)) => verdict.map(Ok).map_err(MeetingError::Program),
         Ok(_) if catalog.is_none() => Ok(Ok(())),
         Ok(_) => Ok(Err("it is still starting".to_owned())),
         Err(why) => Ok(Err(why)),
@@ -322,23 +337,23 @@ async fn check_program(
 async fn join(
     quic: &Quic,
     address: &str,
-    me: &Presence,
+    me: &PeerStatus,
     advertise: &str,
-    said: &[Said],
+    said: &[PeerResponse],
 ) -> Result<u32, String> {
-    let is_me = |(_, it): &&Said| it.as_ref().is_ok_and(|it| it.disk == me.disk);
+    let is_me = |(_, it): &&PeerResponse| it.as_ref().is_ok_and(|it| it.disk == me.disk);
     let own = said.iter().find(is_me).map(|(address, _)| &address[..]);
     let advertised = Some(advertise).filter(|it| !it.is_empty());
     let own = advertised
         .or(own)
         .ok_or("none of --peers is this node: say where it is with --advertise")?;
-    let question = encode(&Question::Join(me.at(own)));
+    let question = encode(&DiscoveryRequest::Join(me.at(own)));
     let (_, answer) = quic.ask(address, question, JOIN_MAX).await?;
     match decode(&answer)? {
-        Answer::Joined(number) => Ok(number),
-        Answer::Refused(why) => Err(why),
-        Answer::Here(_) | Answer::Resume(_) | Answer::Program(_) => {
-            Err("unexpected answer".to_owned())
-        }
+        DiscoveryResponse::Joined(number) => Ok(number),
+        DiscoveryResponse::Refused(why) => Err(why),
+        DiscoveryResponse::Here(_)
+        | DiscoveryResponse::Resume(_)
+        | DiscoveryResponse::Program(_) => Err("unexpected answer".to_owned()),
     }
 }

@@ -18,9 +18,9 @@ mod presence;
 mod reception;
 mod returning;
 
-pub use announce::{Announcement, announce};
-pub use decide::{Decision, decide};
-pub use meeting::{Meeting, MeetingError, PrepareRestore, meet};
-pub use presence::{Presence, Stage};
-pub use reception::Reception;
+pub use announce::{NodeRegistration, announce};
+pub use decide::{BootstrapDecision, decide};
+pub use meeting::{DiscoveryConfig, MeetingError, PrepareRestore, meet};
+pub use presence::{BootstrapStage, PeerStatus};
+pub use reception::JoinHandler;
 pub use returning::ReturnError;

@@ -12,7 +12,9 @@ use quic::endpoint::Quic;
 use runtime::meta;
 use runtime::router::Router;
 
-use super::presence::{Answer, Presence, Question, Stage, decode, encode};
+use super::presence::{
+    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, decode, encode,
+};
 use super::returning::ReturnError;
 
 /// Timeout for the answer of a peer, and the pause between two checks.
@@ -22,20 +24,23 @@ const PERIOD: Duration = Duration::from_secs(1);
 ///
 /// One that is still in peer discovery does not count: its cluster may be about to refuse it.
 pub(super) fn check<'a>(
-    peers: impl IntoIterator<Item = &'a Presence>,
+    peers: impl IntoIterator<Item = &'a PeerStatus>,
     release: Release,
 ) -> Result<(), ReturnError> {
-    let old = peers.into_iter().find(|it| it.stage != Stage::Empty && it.release < release.0);
+    let old =
+        peers.into_iter().find(|it| it.stage != BootstrapStage::Empty && it.release < release.0);
     old.map_or(Ok(()), |it| {
         Err(ReturnError::OldPeer { name: it.name.clone(), release: it.release })
     })
 }
 
 /// The nodes that answer at some addresses.
-pub(super) async fn running(quic: &Quic, addresses: &[impl AsRef<str>]) -> Vec<Presence> {
-    let asked = addresses.iter().map(|it| quic.ask(it.as_ref(), encode(&Question::Who), PERIOD));
+pub(super) async fn running(quic: &Quic, addresses: &[impl AsRef<str>]) -> Vec<PeerStatus> {
+    let asked =
+        addresses.iter().map(|it| quic.ask(it.as_ref(), encode(&DiscoveryRequest::Who), PERIOD));
     let answers = join_all(asked).await.into_iter().flatten();
-    let presence = |answer| if let Ok(Answer::Here(it)) = answer { Some(*it) } else { None };
+    let presence =
+        |answer| if let Ok(DiscoveryResponse::Here(it)) = answer { Some(*it) } else { None };
     answers.filter_map(|it| presence(decode(&it.1))).collect()
 }
 
@@ -70,7 +75,7 @@ mod tests {
     #[test]
     fn only_a_member_with_an_older_program_is_refused() {
         // As the first release answers.
-        let peer = |release: u16, stage: &str| -> Presence {
+        let peer = |release: u16, stage: &str| -> PeerStatus {
             let json = format!(
                 r#"{{"name":"n2","disk":"0f","zone":"","weight":100,"peers":[],"shards":8,"copies":3,
                 "release":{release},"stage":"{stage}"}}"#

@@ -6,11 +6,11 @@ use entity::application::Catalog;
 use serde::{Deserialize, Serialize};
 
 use super::returning::ReturnError;
-use crate::assembly::{Founder, Founding};
+use crate::assembly::{Founder, FoundingParameters};
 
 /// A question to the node at an address.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(super) enum Question {
+pub(super) enum DiscoveryRequest {
     /// Asks for the node's presence.
     Who,
     /// May this node join?
@@ -23,11 +23,11 @@ pub(super) enum Question {
     Program(Option<Catalog>),
 }
 
-/// The answer to a [`Question`].
+/// The answer to a [`DiscoveryRequest`].
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(super) enum Answer {
+pub(super) enum DiscoveryResponse {
     /// The presence of the node that was asked.
-    Here(Box<Presence>),
+    Here(Box<PeerStatus>),
     /// The asking node has joined under this number.
     Joined(u32),
     /// Joining was refused, for this reason.
@@ -40,7 +40,7 @@ pub(super) enum Answer {
 
 /// Identity and bootstrap stage of a node.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Presence {
+pub struct PeerStatus {
     /// Its name.
     pub name: String,
     /// Its disk, as its data folder says.
@@ -64,21 +64,21 @@ pub struct Presence {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_founded_safe: bool,
     /// Its bootstrap stage.
-    pub stage: Stage,
+    pub stage: BootstrapStage,
 }
 
 /// Bootstrap stage of a node.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub enum Stage {
+pub enum BootstrapStage {
     /// It has no data, and belongs to no cluster yet.
     Empty,
     /// It is about to found the cluster, itself among the founders.
-    Founding(Founding),
+    Founding(FoundingParameters),
     /// It belongs to an existing cluster.
     Founded,
 }
 
-impl Presence {
+impl PeerStatus {
     /// This node's description, with the address where it was found.
     pub fn at(&self, address: &str) -> Founder {
         let Self { name, disk, zone, weight, release, .. } = self.clone();
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn arbitrary_input_is_a_question_or_an_answer_or_refused() {
-        let presence = Presence {
+        let presence = PeerStatus {
             name: "n1".to_owned(),
             disk: "0f".to_owned(),
             zone: String::new(),
@@ -123,25 +123,25 @@ mod tests {
             release: 1,
             foundationdb: None,
             is_founded_safe: false,
-            stage: Stage::Empty,
+            stage: BootstrapStage::Empty,
         };
-        let join = Question::Join(presence.at("a:7400"));
+        let join = DiscoveryRequest::Join(presence.at("a:7400"));
         let seeds = [
-            encode(&Question::Who),
+            encode(&DiscoveryRequest::Who),
             encode(&join),
-            encode(&Answer::Here(Box::new(presence))),
-            encode(&Question::Resume(Starts { count: 1, heard: 0, marks: vec![7] })),
-            encode(&Answer::Joined(7)),
-            encode(&Answer::Resume(Err(ReturnError::Doubled("a:7400".to_owned())))),
+            encode(&DiscoveryResponse::Here(Box::new(presence))),
+            encode(&DiscoveryRequest::Resume(Starts { count: 1, heard: 0, marks: vec![7] })),
+            encode(&DiscoveryResponse::Joined(7)),
+            encode(&DiscoveryResponse::Resume(Err(ReturnError::Doubled("a:7400".to_owned())))),
         ];
         fuzz::target("presence").seeds(seeds).run(|bytes| {
-            if let Ok(question) = decode::<Question>(bytes) {
-                if let Question::Join(founder) = &question {
+            if let Ok(question) = decode::<DiscoveryRequest>(bytes) {
+                if let DiscoveryRequest::Join(founder) = &question {
                     record(founder);
                 }
                 assert_eq!(decode(&encode(&question)), Ok(question));
             }
-            if let Ok(answer) = decode::<Answer>(bytes) {
+            if let Ok(answer) = decode::<DiscoveryResponse>(bytes) {
                 assert_eq!(decode(&encode(&answer)), Ok(answer));
             }
         });

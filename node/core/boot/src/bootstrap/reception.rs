@@ -9,37 +9,45 @@ use cluster::meta::backups::RestoreStage;
 use cluster::meta::{NodeRecord, Starts};
 use cluster::transport::NodeId;
 use entity::Release;
-use quic::endpoint::{Addresses, Answer as Answering, IsMember, Requester};
+use quic::endpoint::{Addresses, IsMember, OneOffHandler as Answering, Requester};
 use runtime::meta::{self, MetaError};
 use runtime::router::Router;
 use tasks::Shared;
 
-use super::presence::{Answer, Presence, Question, Stage, decode, disk_id, encode, record};
+use super::presence::{
+    BootstrapStage, DiscoveryRequest, DiscoveryResponse, PeerStatus, decode, disk_id, encode,
+    record,
+};
 use super::returning::ReturnError;
-use crate::assembly::Founding;
+use crate::assembly::FoundingParameters;
 
 /// Answers questions to a node's address. Clones share their state.
 #[derive(Clone)]
-pub struct Reception(Arc<Inner>);
+pub struct JoinHandler(Arc<JoinHandlerState>);
 
-struct Inner {
-    me: Presence,
-    founding: Option<Founding>,
+struct JoinHandlerState {
+    me: PeerStatus,
+    founding: Option<FoundingParameters>,
     /// Set once the node runs.
     router: Shared<Option<Router>>,
-    moves: Shared<BTreeMap<NodeId, Move>>,
+    moves: Shared<BTreeMap<NodeId, AddressChange>>,
 }
 
 /// A node was found at another address than its record has. That counts until the record changes.
-struct Move {
+struct AddressChange {
     from: Option<String>,
     to: String,
 }
 
-impl Reception {
+impl JoinHandler {
     /// A reception for this node. At first it knows only the founders.
-    pub fn new(me: Presence, founding: Option<Founding>) -> Self {
-        Self(Arc::new(Inner { me, founding, router: Shared::default(), moves: Shared::default() }))
+    pub fn new(me: PeerStatus, founding: Option<FoundingParameters>) -> Self {
+        Self(Arc::new(JoinHandlerState {
+            me,
+            founding,
+            router: Shared::default(),
+            moves: Shared::default(),
+        }))
     }
 
     /// Registers the node once it runs.
@@ -71,7 +79,7 @@ impl Reception {
         if self.address(node).as_deref() != Some(address) {
             tracing::info!(peer = node.0, address, "node found at another address");
         }
-        let moved = Move { from: self.recorded_address(node), to: address.to_owned() };
+        let moved = AddressChange { from: self.recorded_address(node), to: address.to_owned() };
         self.0.moves.with(|it| it.insert(node, moved));
     }
 
@@ -118,7 +126,7 @@ impl Reception {
     }
 }
 
-impl Inner {
+impl JoinHandlerState {
     fn router(&self) -> Option<Router> {
         self.router.with(|it| it.clone())
     }
@@ -140,30 +148,34 @@ impl Inner {
 
     async fn answer(&self, requester: Requester, question: Bytes) -> Bytes {
         encode(&match decode(&question) {
-            Ok(Question::Who) => Answer::Here(self.presence().into()),
-            Ok(Question::Join(newcomer)) => match self.join(record(&newcomer)).await {
-                Ok(number) => Answer::Joined(number.0),
-                Err(why) => Answer::Refused(why),
+            Ok(DiscoveryRequest::Who) => DiscoveryResponse::Here(self.presence().into()),
+            Ok(DiscoveryRequest::Join(newcomer)) => match self.join(record(&newcomer)).await {
+                Ok(number) => DiscoveryResponse::Joined(number.0),
+                Err(why) => DiscoveryResponse::Refused(why),
             },
-            Ok(Question::Return(starts)) => Answer::Resume(self.may_return(requester, &starts)),
-            Ok(Question::Resume(starts)) => self.resume(requester, starts).await,
-            Ok(Question::Program(catalog)) => {
+            Ok(DiscoveryRequest::Return(starts)) => {
+                DiscoveryResponse::Resume(self.may_return(requester, &starts))
+            }
+            Ok(DiscoveryRequest::Resume(starts)) => self.resume(requester, starts).await,
+            Ok(DiscoveryRequest::Program(catalog)) => {
                 match self.router().map(|it| it.roster()).filter(|it| it.cluster.incarnation > 0) {
-                    Some(roster) => Answer::Program(roster.check_program(catalog.as_ref())),
-                    None => Answer::Refused("this node is still starting".to_owned()),
+                    Some(roster) => {
+                        DiscoveryResponse::Program(roster.check_program(catalog.as_ref()))
+                    }
+                    None => DiscoveryResponse::Refused("this node is still starting".to_owned()),
                 }
             }
-            Err(why) => Answer::Refused(why),
+            Err(why) => DiscoveryResponse::Refused(why),
         })
     }
 
-    fn presence(&self) -> Presence {
+    fn presence(&self) -> PeerStatus {
         // No node joins a cluster that is being restored.
         let roster = self.router().map_or_default(|it| it.roster());
         let is_founded = roster.cluster.incarnation > 0 && roster.restore == RestoreStage::Done;
         let founding = self.founding.clone().filter(|_| !is_founded);
-        let stage = founding.map_or(Stage::Founded, Stage::Founding);
-        Presence { stage, ..self.me.clone() }
+        let stage = founding.map_or(BootstrapStage::Founded, BootstrapStage::Founding);
+        PeerStatus { stage, ..self.me.clone() }
     }
 
     /// The local record may be stale, but it was true once: a folder that it rules out stays ruled out.
@@ -181,20 +193,20 @@ impl Inner {
     }
 
     /// The meta group has the last word.
-    async fn resume(&self, requester: Requester, starts: Starts) -> Answer {
+    async fn resume(&self, requester: Requester, starts: Starts) -> DiscoveryResponse {
         if let Err(error) = self.may_return(requester, &starts) {
-            return Answer::Resume(Err(error));
+            return DiscoveryResponse::Resume(Err(error));
         }
         let Some(router) = self.router() else {
-            return Answer::Refused("this node is still starting".to_owned());
+            return DiscoveryResponse::Refused("this node is still starting".to_owned());
         };
         let resume = Resume { node: requester.node, starts };
         match meta::once(&router, "resume", &resume).await {
-            Ok(()) => Answer::Resume(Ok(())),
+            Ok(()) => DiscoveryResponse::Resume(Ok(())),
             Err(MetaError::Refused(refusal)) if refusal.is_final() => {
-                Answer::Resume(Err(ReturnError::Refused(refusal)))
+                DiscoveryResponse::Resume(Err(ReturnError::Refused(refusal)))
             }
-            Err(error) => Answer::Refused(error.to_string()),
+            Err(error) => DiscoveryResponse::Refused(error.to_string()),
         }
     }
 
@@ -213,8 +225,8 @@ impl Inner {
 mod tests {
     use super::*;
 
-    fn founder(disk: u128, release: u16) -> Presence {
-        Presence {
+    fn founder(disk: u128, release: u16) -> PeerStatus {
+        PeerStatus {
             name: format!("n{disk}"),
             disk: format!("{disk:032x}"),
             zone: String::new(),
@@ -225,7 +237,7 @@ mod tests {
             release,
             foundationdb: None,
             is_founded_safe: false,
-            stage: Stage::Empty,
+            stage: BootstrapStage::Empty,
         }
     }
 
@@ -242,8 +254,8 @@ mod tests {
         ];
         for (release, node, disk, expected) in cases {
             let founders = vec![founder(10, 5).at("a"), founder(20, release).at("b")];
-            let founding = Founding { shards: 1, copies: 3, founders, restore: None };
-            let is_member = Reception::new(founder(10, 5), Some(founding)).is_member();
+            let founding = FoundingParameters { shards: 1, copies: 3, founders, restore: None };
+            let is_member = JoinHandler::new(founder(10, 5), Some(founding)).is_member();
             assert_eq!(is_member(NodeId(node), disk), expected, "{release} {node} {disk:?}");
         }
     }

@@ -14,8 +14,8 @@ use quic::endpoint::Quic;
 use serde::{Deserialize, Serialize};
 
 use super::old_peers;
-use super::presence::{Answer, Presence, Question, decode, encode};
-use crate::assembly::{Founder, Stamp};
+use super::presence::{DiscoveryRequest, DiscoveryResponse, PeerStatus, decode, encode};
+use crate::assembly::{DataDirIdentity, Founder};
 
 /// Timeout for the answers of peers. Absent nodes are skipped: the meta group decides in the end.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
@@ -56,8 +56,8 @@ pub enum ReturnError {
 /// an answer, the start is reported later.
 pub(super) async fn come_back(
     quic: &Quic,
-    stamp: &Stamp,
-    me: &Presence,
+    stamp: &DataDirIdentity,
+    me: &PeerStatus,
 ) -> Result<(), ReturnError> {
     let founders = stamp.founding.iter().flat_map(|it| &it.founders).map(|it| &it.address);
     let places: BTreeSet<_> = me.peers.iter().chain(founders).collect();
@@ -68,9 +68,12 @@ pub(super) async fn come_back(
     }
     // With a full disk the last start is that of another process, for which this one must not be taken.
     let heard = Starts { heard: stamp.starts.count, ..stamp.starts.clone() };
-    for question in [Question::Return(heard), Question::Resume(stamp.starts.clone())] {
+    for question in
+        [DiscoveryRequest::Return(heard), DiscoveryRequest::Resume(stamp.starts.clone())]
+    {
         // The second one may need this node for a quorum.
-        let (is_check, question) = (matches!(question, Question::Return(_)), encode(&question));
+        let (is_check, question) =
+            (matches!(question, DiscoveryRequest::Return(_)), encode(&question));
         let ask = |limit| join_all(places.iter().map(|it| quic.ask(it, question.clone(), limit)));
         let mut answers = ask(ANSWER_MAX).await;
         if is_check && answers.iter().flatten().all(|it| Some(it.0.0) == stamp.number) {
@@ -80,7 +83,7 @@ pub(super) async fn come_back(
         for (place, answer) in places.into_iter().zip(answers) {
             let Ok((_, answer)) = answer else { continue };
             there.push(place);
-            if let Ok(Answer::Resume(answer)) = decode(&answer) {
+            if let Ok(DiscoveryResponse::Resume(answer)) = decode(&answer) {
                 answer?;
             }
         }
@@ -97,14 +100,14 @@ pub(super) async fn come_back(
 /// meta group go to the copy's address; these answers come back on the connection of the question.
 pub(super) async fn refusal_by_peers(
     quic: &Quic,
-    stamp: &Stamp,
+    stamp: &DataDirIdentity,
     addresses: &[String],
 ) -> Option<ReturnError> {
-    let question = encode(&Question::Return(stamp.starts.clone()));
+    let question = encode(&DiscoveryRequest::Return(stamp.starts.clone()));
     let asked = addresses.iter().map(|it| quic.ask(it, question.clone(), LATE_ANSWER_MAX));
     let mut answers: FuturesUnordered<_> = asked.collect();
     while let Some(answer) = answers.next().await {
-        if let Ok(Ok(Answer::Resume(Err(refusal)))) = answer.map(|it| decode(&it.1)) {
+        if let Ok(Ok(DiscoveryResponse::Resume(Err(refusal)))) = answer.map(|it| decode(&it.1)) {
             return Some(refusal);
         }
     }
@@ -115,18 +118,18 @@ pub(super) async fn refusal_by_peers(
 /// leader of the meta group. The caller repeats this until the roster has the record.
 pub(super) async fn join_through(
     quic: &Quic,
-    stamp: &Stamp,
+    stamp: &DataDirIdentity,
     me: &Founder,
     peer: &str,
-) -> Option<Answer> {
-    let ask = |question: Question| async move {
+) -> Option<DiscoveryResponse> {
+    let ask = |question: DiscoveryRequest| async move {
         let (_, answer) = quic.ask(peer, encode(&question), LATE_ANSWER_MAX).await.ok()?;
-        decode::<Answer>(&answer).ok()
+        decode::<DiscoveryResponse>(&answer).ok()
     };
     // The start comes first, so that an outdated copy does not take the address from the node.
-    let resumed = ask(Question::Resume(stamp.starts.clone())).await?;
-    if resumed != Answer::Resume(Ok(())) {
+    let resumed = ask(DiscoveryRequest::Resume(stamp.starts.clone())).await?;
+    if resumed != DiscoveryResponse::Resume(Ok(())) {
         return Some(resumed);
     }
-    ask(Question::Join(me.clone())).await
+    ask(DiscoveryRequest::Join(me.clone())).await
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use cluster::executor::HandlerFault;
 use entity::kind::APPLICATION_TAGS;
 
-use super::note::{self, PROGRESS_OFFSET, Progress, RECORD_BYTES};
+use super::note::{self, FaultProgress, PROGRESS_OFFSET, RECORD_BYTES};
 
 /// The name of the file in the data folder.
 const FILE: &str = "handler-faults.bin";
@@ -50,12 +50,12 @@ impl FaultFile {
         let mut file = options.open(folder.join(FILE))?;
         file.read_to_end(&mut bytes)?;
         let records = decode_all(&bytes);
-        let has_crashed = records.values().any(|it| it.1 == Progress::New);
+        let has_crashed = records.values().any(|it| it.1 == FaultProgress::New);
 
         let (mut kept, mut unreported) = (BTreeMap::new(), BTreeMap::new());
         for (offset, (fault, progress)) in records {
-            if progress != Progress::Reported {
-                set_progress(&file, offset, Progress::Read)?;
+            if progress != FaultProgress::Reported {
+                set_progress(&file, offset, FaultProgress::Read)?;
                 unreported.insert(offset, fault.clone());
             } else if !has_crashed {
                 file.write_all_at(&[0; RECORD_BYTES], offset)?;
@@ -73,11 +73,11 @@ impl FaultFile {
     }
 }
 
-pub(super) fn set_progress(file: &File, offset: u64, progress: Progress) -> io::Result<()> {
+pub(super) fn set_progress(file: &File, offset: u64, progress: FaultProgress) -> io::Result<()> {
     file.write_all_at(&[progress as u8], offset + PROGRESS_OFFSET)
 }
 
-fn decode_all(bytes: &[u8]) -> BTreeMap<u64, (HandlerFault, Progress)> {
+fn decode_all(bytes: &[u8]) -> BTreeMap<u64, (HandlerFault, FaultProgress)> {
     let records = (0..).step_by(RECORD_BYTES).zip(bytes.as_chunks().0);
     records.filter_map(|(offset, record)| Some((offset, note::decode(record)?))).collect()
 }
@@ -122,7 +122,7 @@ mod tests {
             assert!(process.unreported.keys().eq([&offset]));
             assert_eq!(process.disabling.len(), expected);
             if key < 4 {
-                set_progress(&process.file, offset, Progress::Reported).unwrap();
+                set_progress(&process.file, offset, FaultProgress::Reported).unwrap();
             }
         }
         let process = FaultFile::open(&folder).unwrap();

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use cluster::executor::FaultCause;
 
-use super::note::{Destination, Record, ThreadNote};
+use super::note::{FaultRecord, FaultSlot, ThreadNote};
 
 pub(super) const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -43,13 +43,13 @@ pub(super) struct HangDetector {
 /// What a run has taken so far.
 #[derive(Default)]
 struct RunTime {
-    last: Option<Sample>,
+    last: Option<HandlerSample>,
     total: Duration,
     since_yield: Duration,
 }
 
 #[derive(Clone, Copy)]
-struct Sample {
+struct HandlerSample {
     /// Of the thread, since its start.
     cpu: Duration,
     is_asleep: bool,
@@ -57,7 +57,7 @@ struct Sample {
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Verdict {
+enum HangVerdict {
     InTime,
     /// It can be ended at a yield point.
     Overdue,
@@ -71,7 +71,7 @@ impl HangDetector {
     }
 
     /// Call it once in each [`SAMPLE_INTERVAL`]. Returns the record of a handler that hangs.
-    pub(super) fn sample(&mut self) -> Option<(Destination, Record)> {
+    pub(super) fn sample(&mut self) -> Option<(FaultSlot, FaultRecord)> {
         let mut before = take(&mut self.runs);
         for note in ThreadNote::all() {
             let running = note.running().filter(|it| it.destination.descriptor == self.descriptor);
@@ -83,11 +83,11 @@ impl HangDetector {
                 && let Some((cpu, is_asleep)) = read_stat(&note.stat)
             {
                 let is_asleep = is_asleep && !handler.is_reading;
-                time.add(Sample { cpu, is_asleep, yield_count: handler.yield_count });
+                time.add(HandlerSample { cpu, is_asleep, yield_count: handler.yield_count });
                 match time.verdict(handler.is_detached()) {
-                    Verdict::InTime => {}
-                    Verdict::Overdue => note.interrupt(handler.run),
-                    Verdict::Hung => {
+                    HangVerdict::InTime => {}
+                    HangVerdict::Overdue => note.interrupt(handler.run),
+                    HangVerdict::Hung => {
                         return Some((handler.destination, *handler.record(FaultCause::Timeout)));
                     }
                 }
@@ -99,7 +99,7 @@ impl HangDetector {
 }
 
 impl RunTime {
-    fn add(&mut self, sample: Sample) {
+    fn add(&mut self, sample: HandlerSample) {
         let Some(last) = self.last.replace(sample) else { return };
         let slept = if sample.is_asleep { SAMPLE_INTERVAL } else { Duration::ZERO };
         let own = sample.cpu.saturating_sub(last.cpu).clamp(slept, CHARGE_MAX);
@@ -108,15 +108,15 @@ impl RunTime {
         self.since_yield = if has_yielded { Duration::ZERO } else { self.since_yield + own };
     }
 
-    fn verdict(&self, is_detached: bool) -> Verdict {
+    fn verdict(&self, is_detached: bool) -> HangVerdict {
         // A handler may catch its interruption.
         let total_max = if is_detached { DETACHED_MAX + STALL_MAX } else { IN_PLACE_MAX };
         if self.total >= total_max || self.since_yield >= STALL_MAX {
-            Verdict::Hung
+            HangVerdict::Hung
         } else if self.total >= DETACHED_MAX {
-            Verdict::Overdue
+            HangVerdict::Overdue
         } else {
-            Verdict::InTime
+            HangVerdict::InTime
         }
     }
 }
@@ -133,7 +133,7 @@ fn read_stat(path: &Path) -> Option<(Duration, bool)> {
 
 #[cfg(test)]
 mod tests {
-    use super::Verdict::{Hung, Overdue};
+    use super::HangVerdict::{Hung, Overdue};
     use super::*;
 
     #[test]
@@ -154,8 +154,8 @@ mod tests {
             let found = (0..2_000).find_map(|n| {
                 let (cpu, yield_count) =
                     (Duration::from_millis(n * cpu_millis), n * u64::from(yields));
-                time.add(Sample { cpu, is_asleep, yield_count });
-                Some((time.verdict(is_detached), n / 4)).filter(|it| it.0 != Verdict::InTime)
+                time.add(HandlerSample { cpu, is_asleep, yield_count });
+                Some((time.verdict(is_detached), n / 4)).filter(|it| it.0 != HangVerdict::InTime)
             });
             assert_eq!(found, expected, "{name}");
         }
@@ -165,8 +165,8 @@ mod tests {
     fn a_paused_machine_is_no_hang() {
         let mut time = RunTime::default();
         for cpu in [Duration::ZERO, Duration::from_hours(1)] {
-            time.add(Sample { cpu, is_asleep: true, yield_count: 0 });
+            time.add(HandlerSample { cpu, is_asleep: true, yield_count: 0 });
         }
-        assert_eq!(time.verdict(false), Verdict::InTime);
+        assert_eq!(time.verdict(false), HangVerdict::InTime);
     }
 }

@@ -19,9 +19,9 @@ use tasks::Shared;
 
 use super::faults::{FaultFile, set_progress};
 use super::hangs::{HangDetector, SAMPLE_INTERVAL};
-use super::note::{self, Destination, Progress, ThreadNote};
+use super::note::{self, FaultProgress, FaultSlot, ThreadNote};
 use super::signals;
-use crate::assembly::Plan;
+use crate::assembly::AssemblyConfig;
 
 /// Takes the [`HandlerFault`] of another node.
 const SERVICE: &str = "handler-fault";
@@ -31,7 +31,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// The watchdog of one node. Its thread ends when it is dropped.
 pub(crate) struct Watchdog {
-    destination: Destination,
+    destination: FaultSlot,
     /// The unreported faults of this node, by their offsets in the file.
     faults: Shared<BTreeMap<u64, HandlerFault>>,
     /// Those of other nodes.
@@ -45,8 +45,8 @@ pub(crate) struct Watchdog {
 }
 
 impl Watchdog {
-    /// Reads and logs the faults of earlier processes, and begins to watch. A hang goes to [`Plan::on_failure`].
-    pub(crate) fn start(plan: &Plan) -> io::Result<Self> {
+    /// Reads and logs the faults of earlier processes, and begins to watch. A hang goes to [`AssemblyConfig::on_failure`].
+    pub(crate) fn start(plan: &AssemblyConfig) -> io::Result<Self> {
         let (registry, on_failure) = (Arc::clone(&plan.registry), Arc::clone(&plan.on_failure));
         let FaultFile { file, unreported, disabling, free } = FaultFile::open(&plan.folder)?;
         for fault in unreported.values() {
@@ -57,7 +57,7 @@ impl Watchdog {
         for (kind, _, command) in disabling.iter().filter_map(|it| it.names(&registry)) {
             tracing::error!(kind, command, "a handler is disabled until this node is restarted");
         }
-        let destination = Destination { descriptor: file.as_raw_fd(), offset: free };
+        let destination = FaultSlot { descriptor: file.as_raw_fd(), offset: free };
         signals::install()?;
 
         let (file, (reported, to_mark)) = (Arc::new(file), mpsc::channel());
@@ -161,7 +161,7 @@ fn wait_for_hang(file: &File, to_mark: &Receiver<u64>) -> Option<HandlerFault> {
     loop {
         match to_mark.recv_timeout(SAMPLE_INTERVAL) {
             Ok(offset) => {
-                if let Err(error) = set_progress(file, offset, Progress::Reported) {
+                if let Err(error) = set_progress(file, offset, FaultProgress::Reported) {
                     tracing::warn!(%error, "marking the fault of a handler as reported failed");
                 }
             }

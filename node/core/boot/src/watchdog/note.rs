@@ -7,7 +7,7 @@
 //! |---|---|
 //! | 0 | the cause; 0 in a free record |
 //! | 1 | whether it is a query |
-//! | 2 | whether the run is detached; later processes write their [`Progress`] here |
+//! | 2 | whether the run is detached; later processes write their [`FaultProgress`] here |
 //! | 3 | the length of the key |
 //! | 4 to 7 | the tags of the kind, and of the command or query |
 //! | 8 to 15 | the time that the handler saw |
@@ -32,23 +32,23 @@ const WORDS: usize = 2 + ENTITY_KEY_BYTES_MAX.div_ceil(8);
 
 pub(super) const RECORD_BYTES: usize = 8 * WORDS;
 
-pub(super) type Record = [u8; RECORD_BYTES];
+pub(super) type FaultRecord = [u8; RECORD_BYTES];
 
 /// The notes of all threads that have run a handler, for any node of this process.
 static NOTES: Shared<Vec<Arc<ThreadNote>>> = Shared::new(Vec::new());
 
 thread_local! {
-    static REGISTRATION: Registration = Registration::new();
+    static REGISTRATION: ThreadRegistration = ThreadRegistration::new();
     /// A signal handler must not be the first to touch [`REGISTRATION`], which allocates.
     static IS_REGISTERED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The place of the [`Progress`] in a record.
+/// The place of the [`FaultProgress`] in a record.
 pub(super) const PROGRESS_OFFSET: u64 = 2;
 
 /// How far a stored fault has been dealt with.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Progress {
+pub(super) enum FaultProgress {
     /// It has ended the last process.
     New,
     /// A later process has read it.
@@ -59,7 +59,7 @@ pub(super) enum Progress {
 
 /// The free record in the file of a node.
 #[derive(Clone, Copy)]
-pub(super) struct Destination {
+pub(super) struct FaultSlot {
     pub(super) descriptor: RawFd,
     pub(super) offset: u64,
 }
@@ -83,11 +83,11 @@ pub(super) struct RunningHandler {
     pub(super) run: u64,
     pub(super) yield_count: u64,
     pub(super) is_reading: bool,
-    pub(super) destination: Destination,
-    record: Record,
+    pub(super) destination: FaultSlot,
+    record: FaultRecord,
 }
 
-struct Registration(Arc<ThreadNote>);
+struct ThreadRegistration(Arc<ThreadNote>);
 
 impl ThreadNote {
     /// Runs `work` on the note of this thread.
@@ -104,7 +104,7 @@ impl ThreadNote {
         NOTES.with(|it| it.clone())
     }
 
-    pub(super) fn begin(&self, run: &HandlerRun<'_>, destination: Destination) {
+    pub(super) fn begin(&self, run: &HandlerRun<'_>, destination: FaultSlot) {
         let Address { kind, key } = run.entity;
         let header = u64::from(run.is_query) << 8
             | u64::from(run.is_detached) << 16
@@ -163,7 +163,7 @@ impl ThreadNote {
         if self.run.load(Relaxed) != run {
             return None;
         }
-        let destination = Destination { descriptor, offset };
+        let destination = FaultSlot { descriptor, offset };
         Some(RunningHandler { run, yield_count, is_reading, destination, record })
     }
 }
@@ -174,7 +174,7 @@ impl RunningHandler {
     }
 
     /// Makes it the record of a fault.
-    pub(super) fn record(&mut self, cause: FaultCause) -> &Record {
+    pub(super) fn record(&mut self, cause: FaultCause) -> &FaultRecord {
         self.record[0] = match cause {
             FaultCause::StackOverflow => 1,
             FaultCause::Abort => 2,
@@ -185,7 +185,7 @@ impl RunningHandler {
 }
 
 /// None for a free record.
-pub(super) fn decode(record: &Record) -> Option<(HandlerFault, Progress)> {
+pub(super) fn decode(record: &FaultRecord) -> Option<(HandlerFault, FaultProgress)> {
     let cause = match record[0] {
         1 => FaultCause::StackOverflow,
         2 => FaultCause::Abort,
@@ -196,14 +196,14 @@ pub(super) fn decode(record: &Record) -> Option<(HandlerFault, Progress)> {
     let at = Time(u64::from_le_bytes(*record[8..].first_chunk()?));
     let entity = Address { kind, key: record[16..][..record[3].into()].to_vec() };
     let progress = match record[2] {
-        0 | 1 => Progress::New,
-        2 => Progress::Read,
-        _ => Progress::Reported,
+        0 | 1 => FaultProgress::New,
+        2 => FaultProgress::Read,
+        _ => FaultProgress::Reported,
     };
     Some((HandlerFault { entity, tag, is_query: record[1] != 0, at, cause }, progress))
 }
 
-impl Registration {
+impl ThreadRegistration {
     fn new() -> Self {
         let thread = fs::read_link("/proc/thread-self").unwrap_or_else(|error| {
             tracing::warn!(%error, "handlers that hang are not noticed without /proc");
@@ -225,7 +225,7 @@ impl Registration {
     }
 }
 
-impl Drop for Registration {
+impl Drop for ThreadRegistration {
     fn drop(&mut self) {
         IS_REGISTERED.set(false);
         // Thread-locals are dropped within a handler only if it calls `exit`.
@@ -246,11 +246,11 @@ mod tests {
             let entity = Address { kind: 0x0102, key: (1..=u8::MAX).take(length).collect() };
             let (tag, at) = (0x0304, Time(5));
             let run = HandlerRun { entity: &entity, tag, is_query: true, at, is_detached: false };
-            ThreadNote::with(|it| it.begin(&run, Destination { descriptor: -1, offset: 0 }));
+            ThreadNote::with(|it| it.begin(&run, FaultSlot { descriptor: -1, offset: 0 }));
             let record = *ThreadNote::running_here().unwrap().record(FaultCause::Timeout);
             ThreadNote::with(ThreadNote::end);
             assert_eq!(record[..9], [3, 1, 0, u8::try_from(length).unwrap(), 2, 1, 4, 3, 5]);
-            assert_eq!(decode(&record), Some((run.fault(FaultCause::Timeout), Progress::New)));
+            assert_eq!(decode(&record), Some((run.fault(FaultCause::Timeout), FaultProgress::New)));
             assert!(ThreadNote::running_here().is_none());
         }
         assert_eq!(decode(&[0; RECORD_BYTES]), None);

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use boot::assembly::Room;
+use boot::assembly::DiskLimits;
 use cluster::request::{Answer, Failure};
 use testkit::skip;
 
@@ -69,7 +69,7 @@ fn remember(name: &str, added: &BTreeMap<u64, u64>) {
     fs::write(folder(&format!("{name}.added")), serde_json::to_vec(added).unwrap()).unwrap();
 }
 
-fn check_remembered(name: &str, room: Room) {
+fn check_remembered(name: &str, room: DiskLimits) {
     let mut nodes = Nodes::at(folder(name), room);
     (1..=NODES).for_each(|node| nodes.start(node).unwrap());
     nodes.agree();
@@ -85,7 +85,7 @@ fn check_remembered(name: &str, room: Room) {
 }
 
 /// Room for what was taken before.
-const CAREFUL: Room = Room { free_bytes_min: 64 << 20, ..ROOM };
+const CAREFUL: DiskLimits = DiskLimits { free_bytes_min: 64 << 20, ..ROOM };
 
 #[test]
 fn a_full_disk_takes_only_what_makes_room() {
@@ -120,7 +120,7 @@ fn what_was_taken_is_there() {
 }
 
 /// Nobody looks how much is left.
-const CARELESS: Room = Room { free_bytes_min: 0, ..ROOM };
+const CARELESS: DiskLimits = DiskLimits { free_bytes_min: 0, ..ROOM };
 
 #[test]
 fn a_disk_that_fills_up_on_its_own_ends_nodes_and_loses_nothing() {

@@ -8,9 +8,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use boot::assembly::{Connect, Line, Plan, Room, Running, StartError, over_quic, say_nothing};
+use boot::assembly::{
+    AssembledNode, AssemblyConfig, ConnectTransport, DiskLimits, StartError, TransportConfig,
+    over_quic, say_nothing,
+};
 use bytes::Bytes;
-use cluster::executor::Knobs;
+use cluster::executor::ExecutorLimits;
 use cluster::meta::api::Found;
 use cluster::meta::{Member, Meta, NodeRecord};
 use cluster::request::{Answer, Failure, RequestId};
@@ -46,15 +49,15 @@ const SHARDS: u32 = 3;
 const TALLIES: u64 = 40;
 
 /// Small, so that a test fills it.
-pub(crate) const ROOM: Room =
-    Room { log_bytes_max: 200_000, free_bytes_min: 1 << 20, cache_bytes_max: 64 << 20 };
+pub(crate) const ROOM: DiskLimits =
+    DiskLimits { log_bytes_max: 200_000, free_bytes_min: 1 << 20, cache_bytes_max: 64 << 20 };
 
 /// Nodes in one process.
 pub(crate) struct Nodes {
     folder: PathBuf,
-    room: Room,
+    room: DiskLimits,
     places: Places,
-    running: BTreeMap<u32, Running>,
+    running: BTreeMap<u32, AssembledNode>,
     clients: BTreeMap<u32, Client>,
     /// Nodes that cannot go on.
     failed: Arc<Failed>,
@@ -81,7 +84,7 @@ impl Nodes {
     }
 
     /// Nodes that are off, in a folder that may have their data.
-    pub(crate) fn at(folder: PathBuf, room: Room) -> Self {
+    pub(crate) fn at(folder: PathBuf, room: DiskLimits) -> Self {
         let (places, failed, running) = (Places::default(), Arc::default(), BTreeMap::new());
         let (clients, added) = (BTreeMap::new(), BTreeMap::new());
         Self { folder, room, places, running, clients, failed, added, commands: 0 }
@@ -99,7 +102,7 @@ impl Nodes {
         registry.add::<Tally>();
         let failed = Arc::clone(&self.failed);
         let free_bytes_min = self.room.free_bytes_min / 2;
-        let plan = Plan {
+        let plan = AssemblyConfig {
             node: NodeId(node),
             name: format!("n{node}"),
             founders: (1..=NODES).map(|node| Member { node, life: 1 }).collect(),
@@ -115,7 +118,7 @@ impl Nodes {
             threads: 1,
             connect: self.connect(NodeId(node)),
             registry: Arc::new(registry),
-            knobs: Knobs::default(),
+            knobs: ExecutorLimits::default(),
             timing: Timing { snapshot_entries: 200, kept_entries: 20, ..Timing::default() },
             replace_after: Duration::from_hours(1),
             room: self.room,
@@ -125,14 +128,14 @@ impl Nodes {
                 failed.0.with(|failed| failed.insert(node));
             }),
         };
-        let running = Running::start(plan)?;
+        let running = AssembledNode::start(plan)?;
         self.clients.insert(node, running.client());
         self.running.insert(node, running);
         Ok(())
     }
 
     /// A node is where it was before, if it was anywhere.
-    fn connect(&self, node: NodeId) -> Connect {
+    fn connect(&self, node: NodeId) -> ConnectTransport {
         let authority = Authority::of("test", b"a secret that is long enough").unwrap();
         let authority = Arc::new(authority);
         let before = self.places.with(|places| places.get(&node).cloned());
@@ -142,7 +145,7 @@ impl Nodes {
         let places = Arc::clone(&self.places);
         let addresses = Arc::new(move |node: NodeId| places.with(|it| it.get(&node).cloned()));
         let (disk, is_member, answer) = (node.0.into(), Arc::new(|_, _| true), say_nothing());
-        over_quic(Line { authority, node, disk, is_member, socket, addresses, answer })
+        over_quic(TransportConfig { authority, node, disk, is_member, socket, addresses, answer })
     }
 
     /// Switches a node off.

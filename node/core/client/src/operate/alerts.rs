@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::moves::word;
 use super::progress::{hint, print, read};
 use super::sql::cell;
@@ -24,7 +24,7 @@ pub struct AlertRules {
 enum RuleVerb {
     /// Lists the rules.
     #[command(after_help = "Examples:\n  roost alert-rules list")]
-    List(Asking),
+    List(ClientOptions),
     /// Creates or replaces a rule.
     #[command(after_help = "Examples:\n  roost alert-rules set DiskLow --input rule.json")]
     Set(Definition),
@@ -44,7 +44,7 @@ pub struct AlertReceivers {
 enum ReceiverVerb {
     /// Lists the receivers.
     #[command(after_help = "Examples:\n  roost alert-receivers list")]
-    List(Asking),
+    List(ClientOptions),
     /// Creates or replaces a receiver.
     #[command(after_help = "Examples:\n  roost alert-receivers set pager --input receiver.json")]
     Set(Definition),
@@ -67,7 +67,7 @@ pub struct Silences {
 enum SilenceVerb {
     /// Lists the silences.
     #[command(after_help = "Examples:\n  roost silences list")]
-    List(Asking),
+    List(ClientOptions),
     /// Creates or replaces a silence.
     #[command(after_help = "Examples:\n  roost silences set new_disk --input silence.json")]
     Set(Definition),
@@ -82,7 +82,7 @@ struct Named {
     #[arg(value_parser = word)]
     name: String,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -183,7 +183,7 @@ impl Definition {
 }
 
 async fn change(
-    asking: &Asking,
+    asking: &ClientOptions,
     method: Method,
     path: &str,
     body: Option<Value>,
@@ -193,7 +193,7 @@ async fn change(
 }
 
 /// Prints a table. Its `columns` are paths within an item, separated by spaces.
-async fn list(asking: &Asking, noun: &str, columns: &str) -> Result<(), OperateError> {
+async fn list(asking: &ClientOptions, noun: &str, columns: &str) -> Result<(), OperateError> {
     let answer = asking.send(Method::GET, noun, None).await?;
     let field = noun.trim_start_matches("alert-");
     let head: Vec<_> = columns.split(' ').filter_map(|it| it.rsplit('/').next()).collect();

@@ -10,8 +10,8 @@ use clap::Args;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::proof::{Proof, ProofError};
-use crate::access::{Access, AccessError, Role, account_token_file, read_token};
+use super::proof::{OperatorCredentials, ProofError};
+use crate::access::{AccessError, ClusterAccess, LoginRole, account_token_file, read_token};
 use crate::api::{Api, ApiError, Call, problem};
 
 /// The page that every message about a lost quorum names.
@@ -19,7 +19,7 @@ const DISASTERS: &str = "docs/disasters.md";
 
 /// Where to ask, and how to prove who asks.
 #[derive(Args, Clone, Debug)]
-pub struct Asking {
+pub struct ClientOptions {
     /// Address of any node [default: that of `roost login` or --config; with another credential 127.0.0.1:8080]
     #[arg(long, value_name = "URL")]
     to: Option<String>,
@@ -40,14 +40,14 @@ pub struct Asking {
     pub(super) answer_max: Option<Duration>,
     /// Set by the first request, so that a command stays with one cluster when the login changes.
     #[arg(skip)]
-    connection: Arc<OnceLock<Connection>>,
+    connection: Arc<OnceLock<OperatorConnection>>,
 }
 
 /// A client with its credential.
 #[derive(Debug)]
-pub(crate) struct Connection {
+pub(crate) struct OperatorConnection {
     api: Api,
-    access: Access,
+    access: ClusterAccess,
 }
 
 /// Why an operator command failed.
@@ -70,7 +70,7 @@ pub enum OperateError {
     Refused(String),
 }
 
-impl Asking {
+impl ClientOptions {
     /// Gets the list at a path, both as raw JSON and parsed.
     ///
     /// # Errors
@@ -129,7 +129,7 @@ impl Asking {
         body: Value,
         key: &str,
     ) -> Result<Value, OperateError> {
-        let Connection { api, access } = self.connection()?;
+        let OperatorConnection { api, access } = self.connection()?;
         let (path, token) = (format!("/v2/operator/{name}"), Some(access.token.clone()));
         let call =
             Call { method: Method::POST, path, token, key: key.to_owned(), body: Some(body) };
@@ -159,25 +159,36 @@ impl Asking {
     pub fn connect_as_account(&self) -> Result<(), OperateError> {
         let file = account_token_file(self.token_file.clone());
         let token = file.as_deref().map(read_token).transpose()?;
-        let access =
-            Access::find(Role::Account, self.to.as_slice(), self.ca_file.as_deref(), token)?;
-        self.connection.set(Connection::new(access)?).expect("no request has been sent");
+        let access = ClusterAccess::find(
+            LoginRole::Account,
+            self.to.as_slice(),
+            self.ca_file.as_deref(),
+            token,
+        )?;
+        self.connection.set(OperatorConnection::new(access)?).expect("no request has been sent");
         Ok(())
     }
 
-    fn connection(&self) -> Result<&Connection, OperateError> {
+    fn connection(&self) -> Result<&OperatorConnection, OperateError> {
         if let Some(connection) = self.connection.get() {
             return Ok(connection);
         }
-        let proof = Proof::of_settings(self.config.clone());
+        let proof = OperatorCredentials::of_settings(self.config.clone());
         let token = match (&self.token_file, proof.file()?) {
             (Some(file), _) => Some(read_token(file)?),
-            (None, Some(secret)) => Some(Proof::of(secret).token()?.text().to_owned()),
+            (None, Some(secret)) => {
+                Some(OperatorCredentials::of(secret).token()?.text().to_owned())
+            }
             (None, None) => None,
         };
         let to = self.to.clone().or(proof.node()?);
-        let access = Access::find(Role::Operator, to.as_slice(), self.ca_file.as_deref(), token)?;
-        let mut connection = Connection::new(access)?;
+        let access = ClusterAccess::find(
+            LoginRole::Operator,
+            to.as_slice(),
+            self.ca_file.as_deref(),
+            token,
+        )?;
+        let mut connection = OperatorConnection::new(access)?;
         if let Some(answer_max) = self.answer_max {
             connection.api = connection.api.waiting(answer_max);
         }
@@ -185,8 +196,8 @@ impl Asking {
     }
 }
 
-impl Connection {
-    pub(crate) fn new(access: Access) -> Result<Self, ApiError> {
+impl OperatorConnection {
+    pub(crate) fn new(access: ClusterAccess) -> Result<Self, ApiError> {
         Ok(Self { api: Api::from(access.transport()?).once(), access })
     }
 

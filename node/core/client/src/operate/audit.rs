@@ -6,7 +6,7 @@ use entity::Time;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::moment;
 use super::progress::{print, read};
 use super::table::{Table, or_dash};
@@ -18,7 +18,7 @@ const PAGE_MAX: usize = 100;
 #[derive(Clone, Debug, Subcommand)]
 pub enum AuditLog {
     /// Searches the changes that operators have made, the newest first.
-    #[command(after_help = EXAMPLES)]
+    #[command(after_help = AUDIT_EXAMPLES)]
     Search(Audit),
 }
 
@@ -43,17 +43,17 @@ pub struct Audit {
     #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
-const EXAMPLES: &str = "\
+const AUDIT_EXAMPLES: &str = "\
 Examples:
   roost audit-log search --since 24h
   roost audit-log search ann --operation MakeResetCode
   roost audit-log search --who deploy -n 1000 --json";
 
 #[derive(Deserialize)]
-struct Entry {
+struct AuditLogRow {
     created_at: Time,
     who: String,
     address: String,
@@ -89,7 +89,7 @@ impl Audit {
         }
         let mut table = Table::new(&["time", "who", "from", "operation", "result", "target"]);
         for entry in &entries {
-            let Entry { created_at, who, address, operation, result, target } = read(entry)?;
+            let AuditLogRow { created_at, who, address, operation, result, target } = read(entry)?;
             table.row(vec![
                 moment::shown(created_at),
                 who,

@@ -7,7 +7,7 @@ use clap::Subcommand;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::progress::{Waiting, print, read};
 use super::table::{bytes, escaped};
 
@@ -34,32 +34,32 @@ pub enum Backups {
     },
     /// Shows the newest backup, and the one that is running.
     #[command(after_help = "Examples:\n  roost backups status")]
-    Status(Asking),
+    Status(ClientOptions),
 }
 
 #[derive(Deserialize)]
-pub(super) struct View {
+pub(super) struct BackupStatusBody {
     running: bool,
     written_bytes: u64,
-    last: Option<Report>,
-    failure: Option<Failure>,
+    last: Option<BackupReportBody>,
+    failure: Option<BackupFailureBody>,
     newest: Option<String>,
-    schedule: Option<Schedule>,
+    schedule: Option<BackupScheduleBody>,
     verified: Option<String>,
     #[serde(default)]
-    warnings: Vec<Failure>,
+    warnings: Vec<BackupFailureBody>,
 }
 
 #[derive(Deserialize)]
-struct Schedule {
+struct BackupScheduleBody {
     node: String,
     target: String,
-    last: Option<Report>,
-    failure: Option<Failure>,
+    last: Option<BackupReportBody>,
+    failure: Option<BackupFailureBody>,
 }
 
 #[derive(Deserialize)]
-struct Report {
+struct BackupReportBody {
     until: String,
     oldest: String,
     written_bytes: u64,
@@ -68,7 +68,7 @@ struct Report {
 }
 
 #[derive(Deserialize)]
-struct Failure {
+struct BackupFailureBody {
     code: String,
     detail: String,
 }
@@ -87,19 +87,19 @@ impl Backups {
             ),
             Self::Status(asking) => {
                 let answer = asking.send(Method::GET, PATH, None).await?;
-                print(&asking, &answer, &read::<View>(&answer)?.overview());
+                print(&asking, &answer, &read::<BackupStatusBody>(&answer)?.overview());
                 return Ok(());
             }
         };
         let begun = waiting.asking.send(Method::POST, PATH, Some(order)).await?;
-        let (answer, _) = waiting.follow(PATH, begun, View::progress).await?;
-        let View { last, warnings, .. } = read(&answer)?;
+        let (answer, _) = waiting.follow(PATH, begun, BackupStatusBody::progress).await?;
+        let BackupStatusBody { last, warnings, .. } = read(&answer)?;
         let mut lines =
             vec![last.map_or("The backup goes on; see `roost backups status`.".to_owned(), |it| {
                 it.text()
             })];
         // The node may not have heard yet that the cluster has noted this backup.
-        lines.extend(warnings.iter().filter(|it| !it.is_about_age()).map(Failure::text));
+        lines.extend(warnings.iter().filter(|it| !it.is_about_age()).map(BackupFailureBody::text));
         print(&waiting.asking, &answer, &lines.join("\n"));
         Ok(())
     }
@@ -113,7 +113,7 @@ pub fn absolute(target: String) -> String {
     folder.map_or(target, |it| it.display().to_string())
 }
 
-impl View {
+impl BackupStatusBody {
     fn progress(&self) -> Result<Option<String>, OperateError> {
         match (self.running, &self.failure, &self.last) {
             (true, ..) => Ok(Some(format!("Backing up: {} written.", bytes(self.written_bytes)))),
@@ -129,8 +129,8 @@ impl View {
     pub(super) fn summary(&self) -> Vec<String> {
         let newest = self.newest.as_ref().map(|it| format!("The newest backup is of {it}."));
         let newest = Some(newest.unwrap_or("This cluster has no backup.".to_owned()));
-        let newest = newest.filter(|_| !self.warnings.iter().any(Failure::is_about_age));
-        newest.into_iter().chain(self.warnings.iter().map(Failure::text)).collect()
+        let newest = newest.filter(|_| !self.warnings.iter().any(BackupFailureBody::is_about_age));
+        newest.into_iter().chain(self.warnings.iter().map(BackupFailureBody::text)).collect()
     }
 
     fn overview(&self) -> String {
@@ -144,9 +144,9 @@ impl View {
                 .filter(|it| !self.warnings.iter().any(|told| told.detail.ends_with(&it.detail)))
                 .map(|it| format!("The last one started on this node has failed: {}", it.text())),
         );
-        if let Some(Schedule { node, target, last, failure }) = &self.schedule {
+        if let Some(BackupScheduleBody { node, target, last, failure }) = &self.schedule {
             lines.push(format!("{node} backs up to {target} by schedule."));
-            lines.extend(last.iter().map(Report::text));
+            lines.extend(last.iter().map(BackupReportBody::text));
             lines.extend(
                 self.verified.iter().map(|it| format!("The target was last verified at {it}.")),
             );
@@ -158,7 +158,7 @@ impl View {
     }
 }
 
-impl Report {
+impl BackupReportBody {
     fn text(&self) -> String {
         let Self { until, oldest, written_bytes, damaged, lost_blobs } = self;
         let written = bytes(*written_bytes);
@@ -177,7 +177,7 @@ impl Report {
     }
 }
 
-impl Failure {
+impl BackupFailureBody {
     fn text(&self) -> String {
         escaped(&format!("{}: {}", self.code, self.detail))
     }

@@ -6,7 +6,7 @@ use runtime::report::BlobReport;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::progress::{Waiting, print, read};
 use super::table::{Table, bytes, yes};
 
@@ -23,7 +23,7 @@ pub struct Blobs {
 enum Command {
     /// Shows the copies of blobs on the nodes.
     #[command(after_help = "Examples:\n  roost blobs status\n  roost blobs status --json")]
-    Status(Asking),
+    Status(ClientOptions),
     /// Moves all blobs to another store while the cluster serves, and returns when they are there.
     #[command(
         after_help = "Examples:\n  roost blobs move place\n  roost blobs move nodes --no-wait"
@@ -38,15 +38,15 @@ enum Command {
 }
 
 #[derive(Deserialize)]
-struct View {
+struct BlobStatusBody {
     location: String,
     is_moving: bool,
     waits_for: Option<String>,
-    nodes: Vec<Node>,
+    nodes: Vec<BlobNodeBody>,
 }
 
 #[derive(Deserialize)]
-struct Node {
+struct BlobNodeBody {
     name: String,
     report: Option<BlobReport>,
 }
@@ -62,7 +62,7 @@ impl Blobs {
             Command::Status(asking) => (asking.send(Method::GET, PATH, None).await?, asking),
             Command::Move { location, waiting } => {
                 let begun = waiting.asking.put(PATH, json!({ "location": location })).await?;
-                let progress = |it: &View| {
+                let progress = |it: &BlobStatusBody| {
                     let cancelled = || {
                         OperateError::Refused(
                             "blob_move_cancelled: the blobs move back.".to_owned(),
@@ -73,12 +73,12 @@ impl Blobs {
                 (waiting.follow(PATH, begun, progress).await?.0, waiting.asking)
             }
         };
-        print(&asking, &answer, &read::<View>(&answer)?.text());
+        print(&asking, &answer, &read::<BlobStatusBody>(&answer)?.text());
         Ok(())
     }
 }
 
-impl View {
+impl BlobStatusBody {
     fn reports(&self) -> impl Iterator<Item = &BlobReport> {
         self.nodes.iter().flat_map(|it| &it.report)
     }
@@ -92,7 +92,7 @@ impl View {
     fn text(&self) -> String {
         let mut table =
             Table::new(&["node", "copies", "size", "under-replicated", "damaged", "checked"]);
-        for Node { name, report } in &self.nodes {
+        for BlobNodeBody { name, report } in &self.nodes {
             let cells =
                 report.as_ref().map(|it| &it.copies).map_or(["-"; 5].map(str::to_owned), |it| {
                     [

@@ -7,7 +7,7 @@ use boot::world;
 use clap::Subcommand;
 use entity::Time;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::progress::hint;
 use super::table::{Table, or_dash};
 use crate::status::ConsumerStatus;
@@ -22,7 +22,7 @@ pub enum Consumers {
         consumer: Option<String>,
         /// The cluster.
         #[command(flatten)]
-        asking: Asking,
+        asking: ClientOptions,
     },
 }
 

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::moves::word;
 use super::progress::{Waiting, hint, print, read};
 use super::table::Table;
@@ -15,7 +15,7 @@ use super::table::Table;
 pub enum Crawls {
     /// Lists the crawls with their progress.
     #[command(after_help = "Examples:\n  roost crawls list")]
-    List(Asking),
+    List(ClientOptions),
     /// Crawls from some URLs, and shows the progress. It fails unless the crawl ends with a page.
     #[command(after_help = "Examples:\n  \
         roost crawls start https://example.com/docs/ --scope folder --search --archive anna web")]
@@ -62,13 +62,13 @@ struct CrawlView {
     seed: String,
     state: String,
     reason: Option<String>,
-    counts: Counts,
+    counts: CrawlCountsBody,
     queued: u64,
     hosts: u64,
 }
 
 #[derive(Deserialize)]
-struct Counts {
+struct CrawlCountsBody {
     stored: u64,
     duplicates: u64,
     failed: u64,
@@ -122,7 +122,7 @@ impl Crawl {
     }
 }
 
-async fn list(asking: &Asking) -> Result<(), OperateError> {
+async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
     let (answer, crawls) = asking.list::<CrawlView>("crawls").await?;
     let mut table = Table::new(&["crawl", "state", "seed", "progress"]);
     for it in crawls {
@@ -136,7 +136,7 @@ async fn list(asking: &Asking) -> Result<(), OperateError> {
 
 impl CrawlView {
     fn progress(&self) -> String {
-        let Counts { stored, duplicates, failed, skipped } = self.counts;
+        let CrawlCountsBody { stored, duplicates, failed, skipped } = self.counts;
         let (queued, hosts) = (self.queued, self.hosts);
         format!(
             "{stored} stored, {duplicates} duplicates, {failed} failed, {skipped} skipped, {queued} queued, {hosts} hosts"

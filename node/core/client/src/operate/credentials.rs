@@ -6,7 +6,7 @@ use cluster::credentials::{LockedCredential, LockedCredentials};
 use entity::Id;
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::progress::{print, read};
 use super::table::Table;
 
@@ -14,11 +14,11 @@ use super::table::Table;
 #[derive(Clone, Debug, Subcommand)]
 pub enum Credentials {
     /// Shows whether stored credentials are sealed; lists those that have to be issued anew.
-    #[command(after_help = EXAMPLES)]
-    Status(Asking),
+    #[command(after_help = CREDENTIALS_EXAMPLES)]
+    Status(ClientOptions),
 }
 
-const EXAMPLES: &str = "\
+const CREDENTIALS_EXAMPLES: &str = "\
 Examples:
   roost credentials status
   roost credentials status --json";

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::progress::print;
 use super::table::{Table, escaped, or_dash};
 use crate::api::ApiError;
@@ -44,7 +44,7 @@ pub struct Call {
     #[arg(long, value_name = "TEXT")]
     idempotency_key: Option<String>,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 /// What to inspect.
@@ -61,7 +61,7 @@ pub struct Inspect {
     #[arg(long, value_name = "CURSOR", requires = "table", allow_hyphen_values = true)]
     cursor: Option<String>,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 impl Entities {

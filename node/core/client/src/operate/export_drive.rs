@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use futures::future::LocalBoxFuture;
 use serde_json::json;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::progress::print;
 use crate::transport;
 
@@ -33,7 +33,7 @@ pub struct Download {
     /// The file to create. It must not exist.
     file: PathBuf,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 impl Exports {

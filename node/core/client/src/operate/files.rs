@@ -17,7 +17,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::progress::print_hint;
 use super::table::{Table, bytes};
-use crate::access::{Access, AccessError, Role, account_token_file, read_token};
+use crate::access::{AccessError, ClusterAccess, LoginRole, account_token_file, read_token};
 use crate::api::ApiError;
 use crate::transport::{self, Transport};
 
@@ -130,8 +130,9 @@ impl Files {
     pub async fn run(self) -> Result<(), FilesError> {
         let (to, prefix) = self.to.as_deref().map(split_prefix).unzip();
         let token = account_token_file(self.token_file).as_deref().map(read_token).transpose()?;
-        let access = Access::find(Role::Account, to.as_slice(), self.ca_file.as_deref(), token)?;
-        let account = Account {
+        let access =
+            ClusterAccess::find(LoginRole::Account, to.as_slice(), self.ca_file.as_deref(), token)?;
+        let account = FilesClient {
             transport: access.transport()?,
             prefix: prefix.unwrap_or_default(),
             token: access.token,
@@ -171,13 +172,13 @@ fn print(text: &[u8]) -> Result<(), FilesError> {
 }
 
 /// HTTP client for one account.
-struct Account {
+struct FilesClient {
     transport: Transport,
     prefix: String,
     token: String,
 }
 
-impl Account {
+impl FilesClient {
     fn request(&self, method: Method, path: &str) -> Result<RequestBuilder, ApiError> {
         let path = format!("{}{path}", self.prefix);
         Ok(self.transport.request(0, method, &path)?.bearer_auth(&self.token))

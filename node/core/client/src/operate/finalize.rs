@@ -7,7 +7,7 @@ use clap::Args;
 use entity::application::BUILTIN;
 use serde_json::json;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use crate::status::NodeStatus;
 
 /// Finalizes an upgrade: the cluster starts to write the storage layouts of the new release.
@@ -17,7 +17,7 @@ use crate::status::NodeStatus;
 #[command(after_help = EXAMPLES)]
 pub struct Finalize {
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
     /// Storage release to write [default: the newest that the programs of all nodes can read]
     #[arg(long, value_name = "N")]
     release: Option<u16>,

@@ -7,7 +7,7 @@ use axum::http::Method;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::moves::word;
 use super::progress::{hint, print};
 use super::table::{Table, or_dash};
@@ -23,7 +23,7 @@ pub struct Functions {
 enum Command {
     /// Lists the functions.
     #[command(after_help = "Examples:\n  roost functions list")]
-    List(Asking),
+    List(ClientOptions),
     /// Adds a version, and makes it the active one.
     #[command(
         after_help = "Examples:\n  roost functions deploy hello hello.js --route example.com/hello\n  \
@@ -71,7 +71,7 @@ struct OfFunction {
     #[arg(value_parser = word)]
     name: String,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 #[derive(Args, Clone, Debug)]

@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use entity::Time;
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::progress::{hint, print_hint, read};
 use super::table::{Table, or_dash, yes};
 
@@ -20,7 +20,7 @@ pub enum Queues {
     /// Lists the queues with their numbers of jobs.
     #[command(after_help = "Examples:\n  roost queues list\n\n\
         Blocked jobs wait for others of their group, delayed ones for their time.")]
-    List(Asking),
+    List(ClientOptions),
     /// Shows the running jobs and dead letters of a queue.
     #[command(after_help = "Examples:\n  roost queues show notifications.web_push")]
     Show(OfQueue),
@@ -56,7 +56,7 @@ pub struct OfQueue {
     /// The queue, such as media.process.
     queue: String,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 /// Items of one answer.
@@ -95,7 +95,7 @@ impl Queues {
     }
 }
 
-async fn list(asking: &Asking) -> Result<String, OperateError> {
+async fn list(asking: &ClientOptions) -> Result<String, OperateError> {
     let answer = asking.send(Method::GET, &format!("queues?{PAGE}"), None).await?;
     hint(asking, &answer["items"], "There are no queues. One appears with its first job.");
     if asking.json {

@@ -10,7 +10,7 @@ use entity::{Id, Time};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::moment;
 use super::progress::{hint, print, read};
 use super::table::{Table, escaped};
@@ -26,7 +26,7 @@ pub struct Keys {
 enum Command {
     /// Lists the keys.
     #[command(after_help = "Examples:\n  roost keys list --json")]
-    List(Asking),
+    List(ClientOptions),
     /// Creates a key, and prints only its secret to standard output. The secret is never shown again.
     #[command(after_help = "Examples:\n  roost keys create prometheus --scope metrics\n  \
         roost keys create ann --scope read-only,audit --expires 90d")]
@@ -40,7 +40,7 @@ enum Command {
         #[arg(long, value_name = "WHEN", value_parser = moment::future)]
         expires: Option<Time>,
         #[command(flatten)]
-        asking: Asking,
+        asking: ClientOptions,
     },
     /// Revokes a key, and the keys that it has created. All nodes refuse them within a second.
     #[command(after_help = "Examples:\n  roost keys revoke prometheus")]
@@ -48,15 +48,15 @@ enum Command {
         /// The id of the key, its name if no other key has that, or a secret that `roost keys create` has printed.
         key: String,
         #[command(flatten)]
-        asking: Asking,
+        asking: ClientOptions,
     },
     /// Lists the scopes that a key can have; with --json all their operations.
     #[command(after_help = "Examples:\n  roost keys scopes")]
-    Scopes(Asking),
+    Scopes(ClientOptions),
 }
 
 #[derive(Deserialize)]
-struct Key {
+struct KeyRow {
     id: String,
     name: String,
     scopes: Vec<String>,
@@ -66,7 +66,7 @@ struct Key {
 }
 
 #[derive(Deserialize)]
-struct Scope {
+struct ScopeRow {
     name: String,
     operations: Vec<String>,
 }
@@ -94,7 +94,7 @@ impl Keys {
             Command::Create { name, scope, expires, asking } => {
                 let body = json!({ "name": name, "scopes": scope, "expires_at": expires });
                 let answer = asking.send(Method::POST, "keys", Some(body)).await?;
-                let Key { id, .. } = read(&answer["key"])?;
+                let KeyRow { id, .. } = read(&answer["key"])?;
                 let text = if asking.json { answer.to_string() } else { read(&answer["secret"])? };
                 writeln!(io::stdout(), "{text}").map_err(|error| {
                     OperateError::Refused(format!("secret_lost: {error}. Revoke the key {id}"))
@@ -108,7 +108,7 @@ impl Keys {
                     None => find(list(&asking).await?.1, &key)?.id,
                 };
                 let answer = asking.send(Method::DELETE, &format!("keys/{id}"), None).await?;
-                let Key { name, .. } = read(&answer)?;
+                let KeyRow { name, .. } = read(&answer)?;
                 print(
                     &asking,
                     &answer,
@@ -120,7 +120,7 @@ impl Keys {
             Command::Scopes(asking) => {
                 let (answer, scopes) = asking.list("scopes").await?;
                 let mut table = Table::new(&["scope", "operations", "such as"]);
-                for Scope { name, mut operations } in scopes {
+                for ScopeRow { name, mut operations } in scopes {
                     let count = operations.len().to_string();
                     operations.truncate(OPERATIONS_SHOWN);
                     table.row(vec![name, count, operations.join(", ")]);
@@ -133,7 +133,7 @@ impl Keys {
 }
 
 /// The keys of all pages.
-async fn list(asking: &Asking) -> Result<(Value, Vec<Key>), OperateError> {
+async fn list(asking: &ClientOptions) -> Result<(Value, Vec<KeyRow>), OperateError> {
     let (mut items, mut path) = (Vec::new(), Some("keys".to_owned()));
     while let Some(next) = path {
         let (page, keys) = asking.list::<Value>(&next).await?;
@@ -146,7 +146,7 @@ async fn list(asking: &Asking) -> Result<(Value, Vec<Key>), OperateError> {
 }
 
 /// The only key with a name or id.
-fn find(mut keys: Vec<Key>, wanted: &str) -> Result<Key, OperateError> {
+fn find(mut keys: Vec<KeyRow>, wanted: &str) -> Result<KeyRow, OperateError> {
     keys.retain(|it| it.id == wanted || it.name == wanted);
     if keys.len() > 1 {
         let detail = "key_ambiguous: several keys have this name. Name one by its id";
@@ -156,7 +156,7 @@ fn find(mut keys: Vec<Key>, wanted: &str) -> Result<Key, OperateError> {
     keys.pop().ok_or_else(|| OperateError::Refused(unknown.to_owned()))
 }
 
-fn table(keys: Vec<Key>) -> String {
+fn table(keys: Vec<KeyRow>) -> String {
     let mut table = Table::new(&["id", "name", "scopes", "expires", "last used", "created by"]);
     for it in keys {
         let expires = match it.expires_at {

@@ -11,11 +11,11 @@ use clap::Args;
 use console::Term;
 use serde_json::json;
 
-use super::asking::{Connection, OperateError};
+use super::asking::{OperateError, OperatorConnection};
 use super::progress::read;
-use super::proof::Proof;
+use super::proof::OperatorCredentials;
 use super::table::escaped;
-use crate::access::{self, Access, AccessError, Role};
+use crate::access::{self, AccessError, ClusterAccess, LoginRole};
 use crate::transport::{is_loopback, is_plain, origin};
 
 /// Longest line with a password or a code that is read, in bytes: above all that a cluster accepts.
@@ -68,16 +68,16 @@ impl Login {
         if is_plain(&url) && !is_loopback(&url) {
             eprintln!("roost: warning: {url} has no TLS, so the network can read the key");
         }
-        let mut login = Access { to: vec![url.clone()], authorities, token: String::new() };
+        let mut login = ClusterAccess { to: vec![url.clone()], authorities, token: String::new() };
         login.token = match &self.handle {
             Some(handle) => start_session(&login, handle).await?,
             None => self.token_file.as_deref().map_or_else(ask_key, access::read_token)?,
         };
         let is_device = self.handle.is_some() || self.device.is_some();
         let (role, preferred) = match (login.token.parse::<Token>(), is_device) {
-            (Ok(_), true) => (Role::Device, access::account_token_file(None)),
-            (Ok(_), false) => (Role::Account, access::account_token_file(None)),
-            (Err(_), false) => (Role::Operator, Proof::default().file()?),
+            (Ok(_), true) => (LoginRole::Device, access::account_token_file(None)),
+            (Ok(_), false) => (LoginRole::Account, access::account_token_file(None)),
+            (Err(_), false) => (LoginRole::Operator, OperatorCredentials::default().file()?),
             (Err(_), true) => {
                 let why = "token_invalid: --device needs --handle, or the token of an account";
                 return Err(OperateError::Refused(why.to_owned()));
@@ -95,25 +95,29 @@ impl Login {
         writeln!(io::stdout(), "Logged in to {url} as {who}.\nStored in {}.", file.display()).ok();
         if let Some(file) = preferred {
             eprintln!("roost: warning: commands here use {}, and not the login", file.display());
-        } else if let (Role::Account, Some(file)) = (role, Role::Device.stored()) {
+        } else if let (LoginRole::Account, Some(file)) = (role, LoginRole::Device.stored()) {
             eprintln!("roost: warning: `roost sync` uses {} until `roost logout`", file.display());
         }
         Ok(())
     }
 
     /// Stores a checked credential, or for a device a new key. Returns a description of its owner, and the file.
-    async fn store(&self, login: &Access, role: Role) -> Result<(String, PathBuf), OperateError> {
+    async fn store(
+        &self,
+        login: &ClusterAccess,
+        role: LoginRole,
+    ) -> Result<(String, PathBuf), OperateError> {
         let who = escaped(&identify(login, role).await?);
-        if !matches!(role, Role::Device) {
+        if !matches!(role, LoginRole::Device) {
             return Ok((who, login.store(role)?));
         }
         let label = format!("roost sync on {}", self.device.clone().unwrap_or_else(host_name));
         let (keys, body) = ("/v2/me/access-keys", json!({ "bucket": ".drive", "label": label }));
-        let connection = Connection::new(login.clone())?;
+        let connection = OperatorConnection::new(login.clone())?;
         let key = connection.request(Method::POST, keys.to_owned(), Some(body)).await?;
         let (id, secret): (String, String) =
             (read(&key["access_key_id"])?, read(&key["secret_access_key"])?);
-        let stored = Access { token: format!("{id}:{secret}"), ..login.clone() }.store(role);
+        let stored = ClusterAccess { token: format!("{id}:{secret}"), ..login.clone() }.store(role);
         if stored.is_err() {
             revoke(login, format!("{keys}/{id}")).await;
         }
@@ -129,7 +133,9 @@ impl Logout {
     /// A login cannot be removed.
     pub fn run() -> Result<(), AccessError> {
         let mut outcome = "There is no login.";
-        for file in [Role::Operator, Role::Account, Role::Device].into_iter().filter_map(Role::file)
+        for file in [LoginRole::Operator, LoginRole::Account, LoginRole::Device]
+            .into_iter()
+            .filter_map(LoginRole::file)
         {
             match fs::remove_file(&file) {
                 Ok(()) => outcome = "Logged out. A key stays valid until it is revoked.",
@@ -144,8 +150,8 @@ impl Logout {
 }
 
 /// Asks for the password, and for the second factor if the account has one. Returns the token of a new session.
-async fn start_session(site: &Access, handle: &str) -> Result<String, OperateError> {
-    let connection = Connection::new(site.clone())?;
+async fn start_session(site: &ClusterAccess, handle: &str) -> Result<String, OperateError> {
+    let connection = OperatorConnection::new(site.clone())?;
     let send = |body| connection.request(Method::POST, "/v2/sessions".to_owned(), Some(body));
     let password = ask_line("Password")?;
     let mut body = json!({ "handle": handle, "password": password, "label": "roost login" });
@@ -160,9 +166,9 @@ async fn start_session(site: &Access, handle: &str) -> Result<String, OperateErr
 }
 
 /// Deletes a session or key whose secret is stored nowhere, so that a failure is only worth a warning.
-async fn revoke(login: &Access, path: String) {
+async fn revoke(login: &ClusterAccess, path: String) {
     let delete =
-        async { Connection::new(login.clone())?.request(Method::DELETE, path, None).await };
+        async { OperatorConnection::new(login.clone())?.request(Method::DELETE, path, None).await };
     if let Err(error) = delete.await {
         eprintln!("roost: warning: an unused session or key stays in the account: {error}");
     }
@@ -206,14 +212,14 @@ pub(crate) fn prompt(what: &str) -> io::Result<String> {
 }
 
 /// Has the cluster check a credential, and describes its owner.
-async fn identify(login: &Access, role: Role) -> Result<String, OperateError> {
-    let connection = Connection::new(login.clone())?;
+async fn identify(login: &ClusterAccess, role: LoginRole) -> Result<String, OperateError> {
+    let connection = OperatorConnection::new(login.clone())?;
     let get = |path: &str| connection.request(Method::GET, path.to_owned(), None);
     match role {
-        Role::Account | Role::Device => {
+        LoginRole::Account | LoginRole::Device => {
             Ok(format!("the account {}", read::<String>(&get("/v2/me").await?["handle"])?))
         }
-        Role::Operator => {
+        LoginRole::Operator => {
             let key = match get("/v2/operator/whoami").await {
                 Err(OperateError::Refused(why)) if why.starts_with("not_found:") => {
                     let why = "the key is not one of this cluster, or the node is older than 0.4";

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::progress::read;
 use super::table::escaped;
 use crate::api::ApiError;
@@ -51,7 +51,7 @@ pub struct Logs {
     #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=1_000))]
     lines: u16,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 const EXAMPLES: &str = "\
@@ -61,7 +61,7 @@ Examples:
   roost logs --trace 4bf92f3577b34da6a3ce929d0e0e4736";
 
 #[derive(Deserialize)]
-struct Page {
+struct LogPageBody {
     items: Vec<Value>,
     end: String,
     missing_nodes: Vec<String>,
@@ -69,7 +69,7 @@ struct Page {
 }
 
 #[derive(Deserialize)]
-struct Line {
+struct LogLineBody {
     time: String,
     level: String,
     service: String,
@@ -88,7 +88,9 @@ impl Logs {
     pub async fn run(self) -> Result<(), OperateError> {
         let (search, mut warned) = (self.search(), String::new());
         let ask = async |more: String| {
-            read::<Page>(&self.asking.send(Method::GET, &format!("{search}&{more}"), None).await?)
+            read::<LogPageBody>(
+                &self.asking.send(Method::GET, &format!("{search}&{more}"), None).await?,
+            )
         };
         let mut warn = |warning: String| {
             if warning != warned && !warning.is_empty() {
@@ -104,7 +106,7 @@ impl Logs {
                 let line = if self.asking.json {
                     record.to_string()
                 } else {
-                    read::<Line>(record)?.text()
+                    read::<LogLineBody>(record)?.text()
                 };
                 // A closed output is no failure.
                 if writeln!(io::stdout(), "{}", escaped(&line)).is_err() {
@@ -151,7 +153,7 @@ impl Logs {
     }
 }
 
-impl Page {
+impl LogPageBody {
     fn warning(&self) -> String {
         match (&self.missing_nodes[..], self.is_partial) {
             ([], false) => String::new(),
@@ -161,7 +163,7 @@ impl Page {
     }
 }
 
-impl Line {
+impl LogLineBody {
     fn text(self) -> String {
         let Self { time, level, service, node, text, trace, attributes } = self;
         let fields = attributes.into_iter().chain(trace.map(|it| ("trace".to_owned(), it.into())));

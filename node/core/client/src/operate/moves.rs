@@ -4,7 +4,7 @@ use axum::http::Method;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::progress::{Waiting, print, read};
 use super::status::{Status, TWO_NODES};
 use super::table::{Table, or_dash};
@@ -52,7 +52,7 @@ pub struct Remove {
     #[arg(value_parser = word)]
     name: String,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 /// A new weight.
@@ -71,7 +71,7 @@ pub struct Explain {
     #[arg(value_parser = word)]
     shard: String,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 /// A shard to move.

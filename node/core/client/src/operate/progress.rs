@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use crate::api::ApiError;
 
 /// Poll interval for the progress.
@@ -23,7 +23,7 @@ const FAILURES_MAX: u32 = 60;
 pub struct Waiting {
     #[command(flatten)]
     /// The cluster.
-    pub asking: Asking,
+    pub asking: ClientOptions,
     /// Returns once the work has begun. It goes on by itself, also after Ctrl-C.
     #[arg(long)]
     no_wait: bool,
@@ -74,7 +74,7 @@ pub fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, OperateError> {
 }
 
 /// Says what to do if a list is empty. It goes to standard error, so that scripts read only the table.
-pub fn hint(asking: &Asking, list: &Value, text: &str) {
+pub fn hint(asking: &ClientOptions, list: &Value, text: &str) {
     if !asking.json && list.as_array().is_some_and(Vec::is_empty) {
         print_hint(text);
     }
@@ -87,7 +87,7 @@ pub(super) fn print_hint(text: &str) {
 }
 
 /// Prints an answer as JSON if that was asked for, or else the text.
-pub fn print(asking: &Asking, answer: &Value, text: &str) {
+pub fn print(asking: &ClientOptions, answer: &Value, text: &str) {
     let text = if asking.json { &answer.to_string() } else { text.trim_end() };
     // A closed output is no failure.
     writeln!(io::stdout(), "{text}").ok();

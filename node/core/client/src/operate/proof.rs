@@ -14,7 +14,7 @@ const DEV_SECRET: &str = "data/secret";
 
 /// Where the secret of the cluster is: the token of operators follows from it.
 #[derive(Args, Clone, Debug, Default)]
-pub struct Proof {
+pub struct OperatorCredentials {
     /// The file with the secret of the cluster [default: that of the settings, or else data/secret]
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
@@ -34,7 +34,7 @@ pub enum ProofError {
     Secret(SecretError),
 }
 
-impl Proof {
+impl OperatorCredentials {
     /// Credentials from the secret in this file.
     pub fn of(secret_file: PathBuf) -> Self {
         Self { secret_file: Some(secret_file), config: None }

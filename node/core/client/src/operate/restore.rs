@@ -9,11 +9,11 @@ use entity::Time;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::backup::absolute;
 use super::progress::{Waiting, print, read};
 
-const PATH: &str = "restores";
+const RESTORE_PATH: &str = "restores";
 
 /// The verb `roost backups restore`.
 #[derive(Clone, Debug, Subcommand)]
@@ -67,20 +67,20 @@ A whole cluster is restored by `roost node --restore`.";
 #[command(after_help = "Examples:\n  roost resume")]
 pub struct Resume {
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 #[derive(Deserialize)]
-struct View {
+struct RestoreStatusBody {
     name: Option<String>,
     progress: Option<String>,
     restored: Option<String>,
     left_out: Vec<String>,
-    failure: Option<Failure>,
+    failure: Option<RestoreFailureBody>,
 }
 
 #[derive(Deserialize)]
-struct Failure {
+struct RestoreFailureBody {
     code: String,
     detail: String,
 }
@@ -120,9 +120,11 @@ impl Restore {
             "target": absolute(target), "store": store, "bucket": bucket, "account": account,
             "name": name, "until": until, "identity": identity.transpose()?, "skip_lost_blobs": skip_lost_blobs,
         });
-        let begun = waiting.asking.send(Method::POST, PATH, Some(order)).await?;
-        let (answer, _) = waiting.follow(PATH, begun, |it: &View| it.progress(&name)).await?;
-        let View { restored, left_out, .. } = read(&answer)?;
+        let begun = waiting.asking.send(Method::POST, RESTORE_PATH, Some(order)).await?;
+        let (answer, _) = waiting
+            .follow(RESTORE_PATH, begun, |it: &RestoreStatusBody| it.progress(&name))
+            .await?;
+        let RestoreStatusBody { restored, left_out, .. } = read(&answer)?;
         let mut lines = vec![match restored {
             Some(at) => format!("Restored {name} as of {at}."),
             None => format!("The restore goes on; {name} appears when it is whole."),
@@ -133,11 +135,11 @@ impl Restore {
     }
 }
 
-impl View {
+impl RestoreStatusBody {
     fn progress(&self, name: &str) -> Result<Option<String>, OperateError> {
         match (self.name.as_deref() == Some(name), &self.progress, &self.failure) {
             (true, Some(progress), _) => Ok(Some(progress.clone())),
-            (true, None, Some(Failure { code, detail })) => {
+            (true, None, Some(RestoreFailureBody { code, detail })) => {
                 Err(OperateError::Refused(format!("{code}: {detail}")))
             }
             (true, None, None) if self.restored.is_some() => Ok(None),

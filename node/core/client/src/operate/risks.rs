@@ -7,7 +7,7 @@ use futures::future::join_all;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 
 /// The answers from which the risks follow.
 const PATHS: [&str; 4] = [
@@ -25,7 +25,7 @@ pub(super) struct Risk {
 }
 
 /// Asks the cluster. `backups` is the answer of the route of that name.
-pub(super) async fn find(asking: &Asking, backups: &Value) -> Vec<Risk> {
+pub(super) async fn find(asking: &ClientOptions, backups: &Value) -> Vec<Risk> {
     let mut unknown = Vec::new();
     let answers = join_all(PATHS.map(|it| asking.request(Method::GET, it.to_owned(), None))).await;
     let answers = answers.into_iter().map(|answer| match answer {

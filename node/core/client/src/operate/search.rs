@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use serde::Deserialize;
 use tokio::time::sleep;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::table::{Table, or_dash};
 
 /// Poll interval for a rebuild. Nodes have begun theirs after the first one.
@@ -25,26 +25,26 @@ pub struct Search {
 enum Command {
     /// Shows how far the index of each node is.
     #[command(after_help = "Examples:\n  roost search status")]
-    Status(Asking),
+    Status(ClientOptions),
     /// Indexes all rows again, and returns when that is done. Search answers meanwhile; it goes on after Ctrl-C.
     #[command(after_help = "Examples:\n  roost search rebuild")]
-    Rebuild(Asking),
+    Rebuild(ClientOptions),
 }
 
 #[derive(Deserialize)]
-struct Node {
+struct SearchNodeBody {
     name: String,
-    index: Option<Index>,
+    index: Option<SearchIndexBody>,
 }
 
 #[derive(Deserialize)]
-struct Index {
-    shards: Vec<Shard>,
+struct SearchIndexBody {
+    shards: Vec<SearchShardBody>,
     error: Option<String>,
 }
 
 #[derive(Deserialize)]
-struct Shard {
+struct SearchShardBody {
     state: String,
     lag_ms: u64,
     rebuilt_percent: Option<u8>,
@@ -65,7 +65,8 @@ impl Search {
         }
         let (answer, nodes) = loop {
             let answer = asking.send(Method::GET, "search", None).await?;
-            let nodes = Vec::<Node>::deserialize(&answer["nodes"]).map_err(OperateError::Answer)?;
+            let nodes = Vec::<SearchNodeBody>::deserialize(&answer["nodes"])
+                .map_err(OperateError::Answer)?;
             let mut shards = nodes.iter().flat_map(|it| &it.index).flat_map(|it| &it.shards);
             if !is_rebuilding || shards.all(|it| it.rebuilt_percent.is_none()) {
                 break (answer, nodes);
@@ -85,9 +86,9 @@ impl Search {
     }
 }
 
-fn table(nodes: &[Node]) -> String {
+fn table(nodes: &[SearchNodeBody]) -> String {
     let mut table = Table::new(&["node", "shards", "current", "lag", "rebuilt", "error"]);
-    for Node { name, index } in nodes {
+    for SearchNodeBody { name, index } in nodes {
         let shards = index.as_ref().map_or(&[][..], |it| &it.shards);
         let percents: Vec<_> =
             shards.iter().filter_map(|it| it.rebuilt_percent).map(usize::from).collect();

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use clap::Subcommand;
 use cluster::slots::META;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::moves::{Explain, Move};
 use super::splits::{Split, show_hot};
 use super::table::{Table, or_dash, yes};
@@ -16,10 +16,10 @@ use crate::status::{CopyStatus, ShardStatus};
 pub enum Shards {
     /// Lists the shards with their leaders, replicas and lag.
     #[command(after_help = EXAMPLES)]
-    List(Asking),
+    List(ClientOptions),
     /// Shows the load of each shard, and its hottest entities.
     #[command(after_help = "Examples:\n  roost shards hot\n  roost shards hot --json")]
-    Hot(Asking),
+    Hot(ClientOptions),
     /// Explains why a shard is where it is, and what it waits for.
     #[command(
         after_help = "Examples:\n  roost shards explain 3\n  roost shards explain meta --json"
@@ -61,7 +61,7 @@ impl Shards {
     }
 }
 
-async fn list(asking: &Asking) -> Result<(), OperateError> {
+async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
     let (answer, shards) = asking.list("shards").await?;
     let text = if asking.json { format!("{answer}\n") } else { table(&shards) };
     // A closed output is no failure.

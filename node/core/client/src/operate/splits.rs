@@ -4,7 +4,7 @@ use axum::http::Method;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::moves::word;
 use super::progress::{Waiting, print, read};
 use super::table::{Table, bytes, or_dash};
@@ -15,7 +15,7 @@ use crate::placement::{LeaderRegion, ShardLoads, SplitProgress};
 pub enum Regions {
     /// Shows the preferred region.
     #[command(after_help = "Examples:\n  roost regions show")]
-    Show(Asking),
+    Show(ClientOptions),
     /// Moves the leaders to a region.
     #[command(after_help = "Examples:\n  roost regions prefer eu")]
     Prefer {
@@ -23,11 +23,11 @@ pub enum Regions {
         region: String,
         /// The cluster.
         #[command(flatten)]
-        asking: Asking,
+        asking: ClientOptions,
     },
     /// Prefers no region.
     #[command(after_help = "Examples:\n  roost regions clear")]
-    Clear(Asking),
+    Clear(ClientOptions),
 }
 
 /// A shard to split.
@@ -80,7 +80,7 @@ impl Split {
     }
 }
 
-pub(super) async fn show_hot(asking: &Asking) -> Result<(), OperateError> {
+pub(super) async fn show_hot(asking: &ClientOptions) -> Result<(), OperateError> {
     let answer = asking.send(Method::GET, "hot", None).await?;
     print(asking, &answer, &loads(read(&answer)?));
     Ok(())

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::moves::word;
 use super::progress::{hint, print, read};
 use super::table::{Table, or_dash};
@@ -37,7 +37,7 @@ pub enum Warehouse {
 pub enum Reports {
     /// Lists the reports with their last runs.
     #[command(after_help = "Examples:\n  roost reports list")]
-    List(Asking),
+    List(ClientOptions),
     /// Shows the kept results of a report.
     #[command(after_help = "Examples:\n  roost reports show active-users")]
     Show {
@@ -60,17 +60,17 @@ pub struct Days {
     #[arg(long, value_name = "DAY", value_parser = word)]
     until: Option<String>,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 #[derive(Deserialize)]
-struct Answer {
-    columns: Vec<Column>,
+struct SqlResultBody {
+    columns: Vec<SqlColumnBody>,
     rows: Vec<Vec<Value>>,
 }
 
 #[derive(Deserialize)]
-struct Column {
+struct SqlColumnBody {
     name: String,
 }
 
@@ -120,7 +120,7 @@ impl Days {
         let days = days.iter().filter_map(|(name, day)| Some(format!("{name}={}", day.as_ref()?)));
         let days = days.collect::<Vec<_>>().join("&");
         let answer = self.asking.send(method, &format!("{path}?{days}"), body).await?;
-        let Answer { columns, rows } = read(&answer)?;
+        let SqlResultBody { columns, rows } = read(&answer)?;
         let mut table = Table::new(&columns.iter().map(|it| &*it.name).collect::<Vec<_>>());
         for row in rows {
             table.row(row.iter().map(cell).collect());
@@ -130,7 +130,7 @@ impl Days {
     }
 }
 
-async fn list(asking: &Asking) -> Result<(), OperateError> {
+async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
     let (answer, reports) = asking.list::<Value>("reports").await?;
     let mut table = Table::new(&["report", "days", "schedule", "last run", "error"]);
     for it in reports {

@@ -7,8 +7,8 @@ use clap::Args;
 use cluster::recovery::ADVICE;
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
-use super::backup::View;
+use super::asking::{ClientOptions, OperateError};
+use super::backup::BackupStatusBody;
 use super::progress::read;
 use super::table::{Table, bytes, or_dash, yes};
 use super::{risks, shards};
@@ -30,7 +30,7 @@ const CLOCKS_DISAGREE: &str =
 #[command(after_help = EXAMPLES)]
 pub struct Status {
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 const EXAMPLES: &str = "\
@@ -68,7 +68,7 @@ impl Status {
             let all = json!({ "nodes": nodes, "shards": shards, "backups": backups, "is_paused": is_paused, "unsafe": risks });
             format!("{all}\n")
         } else {
-            let mut remarks = match backups.and_then(|it| read::<View>(&it)) {
+            let mut remarks = match backups.and_then(|it| read::<BackupStatusBody>(&it)) {
                 Ok(view) => view.summary(),
                 Err(error) => vec![format!("The state of backups is unknown: {error}")],
             };

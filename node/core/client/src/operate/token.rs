@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use clap::Args;
 use serde_json::json;
 
-use super::proof::{Proof, ProofError};
+use super::proof::{OperatorCredentials, ProofError};
 
 /// Prints the operator token, which is derived from the cluster secret. Needs no running node.
 ///
@@ -16,7 +16,7 @@ use super::proof::{Proof, ProofError};
 #[command(after_help = EXAMPLES)]
 pub struct Token {
     #[command(flatten)]
-    proof: Proof,
+    proof: OperatorCredentials,
     /// Prints JSON instead of the bare token.
     #[arg(long)]
     json: bool,

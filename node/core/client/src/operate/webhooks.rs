@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 use entity::{Id, Time};
 use serde_json::{Value, json};
 
-use super::asking::{Asking, OperateError};
+use super::asking::{ClientOptions, OperateError};
 use super::functions::table;
 use super::moment::past;
 use super::moves::word;
@@ -24,7 +24,7 @@ pub struct Webhooks {
 enum Command {
     /// Lists the webhooks and the checks.
     #[command(after_help = "Examples:\n  roost webhooks list")]
-    List(Asking),
+    List(ClientOptions),
     /// Creates a webhook and prints its secret, or changes the settings that are named.
     #[command(
         after_help = "Examples:\n  roost webhooks set shop --url https://shop.example/hooks --events posts.published"
@@ -101,7 +101,7 @@ struct OfWebhook {
     #[arg(value_parser = word)]
     name: String,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -141,7 +141,7 @@ struct Check {
     #[arg(long, conflicts_with_all = ["function", "on_failure", "timeout_ms"])]
     off: bool,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 impl Webhooks {
@@ -190,7 +190,7 @@ impl Webhooks {
     }
 }
 
-async fn list(asking: &Asking) -> Result<(), OperateError> {
+async fn list(asking: &ClientOptions) -> Result<(), OperateError> {
     let mut webhooks = asking.send(Method::GET, "webhooks", None).await?["items"].take();
     let checks = asking.send(Method::GET, "write-checks", None).await?["items"].take();
     let answer = json!({ "webhooks": webhooks, "checks": checks });

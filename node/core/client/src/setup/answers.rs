@@ -16,7 +16,7 @@ use toml::{Table, Value};
 
 use super::SetupError;
 use super::installation::PACKAGED_CONFIG;
-use super::questions::Question;
+use super::questions::SetupQuestion;
 use crate::transport::origin;
 
 /// Sets up a new site on this machine. It asks for what the flags leave out, and changes nothing unless all works.
@@ -90,7 +90,7 @@ Examples:
       --password-file password --registration invitation --backups local";
 
 /// All that the set-up has to know.
-pub struct Answers {
+pub struct SetupAnswers {
     pub(super) address: Url,
     pub(super) orders_certificate: bool,
     pub(super) moderator: String,
@@ -107,13 +107,13 @@ const fn question(
     flag: &'static str,
     text: &'static str,
     default: Option<&'static str>,
-) -> Question {
-    Question { flag, text, default }
+) -> SetupQuestion {
+    SetupQuestion { flag, text, default }
 }
 
-const NAME: Question = question("name", "Name of the site", None);
-const ADDRESS: Question = question("address", "Its address, such as example.org", None);
-const CERTIFICATE: Question = question(
+const NAME: SetupQuestion = question("name", "Name of the site", None);
+const ADDRESS: SetupQuestion = question("address", "Its address, such as example.org", None);
+const CERTIFICATE: SetupQuestion = question(
     "certificate",
     "  acme    order one from Let's Encrypt, and accept its terms; the address has to lead here\n  \
        proxy   a proxy in front of this machine ends TLS\n  \
@@ -121,12 +121,13 @@ const CERTIFICATE: Question = question(
      Certificate",
     Some("acme"),
 );
-const CERTIFICATE_KEY: Question = question("certificate-key", "File with its private key", None);
-const PROXIES: Question =
+const CERTIFICATE_KEY: SetupQuestion =
+    question("certificate-key", "File with its private key", None);
+const PROXIES: SetupQuestion =
     question("proxies", "Addresses of the proxies, with commas between", Some("127.0.0.1"));
-const MODERATOR: Question = question("moderator", "Handle of the first moderator", None);
-const PASSWORD: Question = question("password-file", "Password of that account", None);
-const REGISTRATION: Question = question(
+const MODERATOR: SetupQuestion = question("moderator", "Handle of the first moderator", None);
+const PASSWORD: SetupQuestion = question("password-file", "Password of that account", None);
+const REGISTRATION: SetupQuestion = question(
     "registration",
     "  invitation   holders of a code from a moderator\n  \
        approval     everyone whom a moderator approves\n  \
@@ -135,7 +136,7 @@ const REGISTRATION: Question = question(
      Who may register",
     Some("invitation"),
 );
-const BACKUPS: Question = question(
+const BACKUPS: SetupQuestion = question(
     "backups",
     "  local              the data folder: undoes a mistake, but is lost with this machine\n  \
        /FOLDER            an empty folder on another disk or machine\n  \
@@ -143,27 +144,31 @@ const BACKUPS: Question = question(
      Where backups go",
     Some("local"),
 );
-const BACKUP_KEY: Question = question(
+const BACKUP_KEY: SetupQuestion = question(
     "backup-key",
     "  Enter   the cluster secret; you then keep a copy of it away from this machine\n  \
        age1…   a public key from `roost backups keygen`, whose private key you keep\n\
      Encrypt backups with",
     Some(""),
 );
-const S3_ENDPOINT: Question =
+const S3_ENDPOINT: SetupQuestion =
     question("s3-endpoint", "URL of the S3 service, if not Amazon's", Some(""));
-const S3_REGION: Question = question("s3-region", "Region, if it has one", Some(""));
-const S3_KEY: Question =
+const S3_REGION: SetupQuestion = question("s3-region", "Region, if it has one", Some(""));
+const S3_KEY: SetupQuestion =
     question("s3-access-key-id", "Access key, unless this machine has a role", Some(""));
-const S3_SECRET: Question = question("s3-secret-file", "Secret of that key", None);
-const ALERTS: Question =
+const S3_SECRET: SetupQuestion = question("s3-secret-file", "Secret of that key", None);
+const ALERTS: SetupQuestion =
     question("alerts", "Webhook for alerts, such as Slack's; Enter for none", Some(""));
 
 const NEEDS_S3: &str = "backups on S3";
 
 impl Setup {
     /// Completes the flags. `settings` is the file as it is now, and `config` what a node would make of it.
-    pub(super) fn ask(&self, mut settings: Table, config: &Config) -> Result<Answers, SetupError> {
+    pub(super) fn ask(
+        &self,
+        mut settings: Table,
+        config: &Config,
+    ) -> Result<SetupAnswers, SetupError> {
         let name = NAME.ask(self.name.as_deref(), |it| {
             let fits = (1..=60).contains(&it.trim().chars().count());
             fits.then(|| it.to_owned()).ok_or("use 1 to 60 characters".to_owned())
@@ -203,7 +208,7 @@ impl Setup {
         set(&mut settings, "notifications", "public_url", address.origin().ascii_serialization());
         set(&mut settings, "backup", "target", target.as_deref().unwrap_or("local"));
         settings.extend(self.peers.clone().map(|it| ("peers".to_owned(), it.into())));
-        Ok(Answers {
+        Ok(SetupAnswers {
             address,
             orders_certificate,
             moderator,
@@ -260,7 +265,7 @@ impl Setup {
 
     /// Sets the S3 service, and returns the secret of its key.
     fn ask_s3(&self, settings: &mut Table) -> Result<Option<String>, SetupError> {
-        let mut ask = |question: Question, given: &Option<String>, name| {
+        let mut ask = |question: SetupQuestion, given: &Option<String>, name| {
             let answer = question.ask(given.as_deref(), |it| Ok(it.to_owned()))?;
             if !answer.is_empty() {
                 set(settings, "backup", name, &*answer);

@@ -14,8 +14,8 @@ use entity::digest::hex;
 use toml::Table;
 
 use super::SetupError;
-use super::answers::{Answers, Setup, set};
-use super::node::{Operator, Process};
+use super::answers::{Setup, SetupAnswers, set};
+use super::node::{LocalOperatorClient, StagingNode};
 use crate::operate::proof::local_url;
 
 /// The settings that the packaged service reads.
@@ -55,7 +55,7 @@ impl Installation {
     /// # Errors
     ///
     /// The machine is set up, or an answer is missing or invalid.
-    pub fn plan(setup: &Setup) -> Result<(Self, Answers), SetupError> {
+    pub fn plan(setup: &Setup) -> Result<(Self, SetupAnswers), SetupError> {
         let file = path::absolute(&setup.config)?;
         let mut config = config::load_common(Some(&*file).filter(|it| it.exists()))?;
         let settings =
@@ -86,7 +86,7 @@ impl Installation {
     /// # Errors
     ///
     /// A file cannot be written, or a setting is refused.
-    pub fn stage(&mut self, answers: &Answers) -> Result<Config, SetupError> {
+    pub fn stage(&mut self, answers: &SetupAnswers) -> Result<Config, SetupError> {
         let (data, staging) = (self.data.clone(), self.data.join(STAGING));
         self.make_folder(&data)?;
         let lock = File::open(&data).map_err(at(&data))?;
@@ -116,7 +116,11 @@ impl Installation {
     /// # Errors
     ///
     /// The node does not start, or refuses one of them.
-    pub async fn found(&mut self, config: &Config, answers: &Answers) -> Result<(), SetupError> {
+    pub async fn found(
+        &mut self,
+        config: &Config,
+        answers: &SetupAnswers,
+    ) -> Result<(), SetupError> {
         let (staging, operator) = (self.data.join(STAGING), self.operator(config)?);
         // Before the long work: this fails for a user who may not write the settings.
         let probe = self.file.with_extension("new");
@@ -139,7 +143,7 @@ impl Installation {
         }
         node.args(config.peers.first().iter().flat_map(|it| ["--peers", it]));
         eprintln!("\nFounding the cluster.");
-        let mut process = Process::start(&mut node, &staging.join("log"))?;
+        let mut process = StagingNode::start(&mut node, &staging.join("log"))?;
         process.ready(&operator).await?;
         operator.fill(answers).await?;
         process.stop().await
@@ -150,7 +154,7 @@ impl Installation {
     /// # Errors
     ///
     /// A file cannot be written.
-    pub fn commit(&mut self, answers: &Answers) -> Result<(), SetupError> {
+    pub fn commit(&mut self, answers: &SetupAnswers) -> Result<(), SetupError> {
         let staging = self.data.join(STAGING);
         // The secret comes first: if this process is killed, no data is left without it.
         self.created.extend(
@@ -176,7 +180,11 @@ impl Installation {
     /// # Errors
     ///
     /// One of these fails. The site stays set up.
-    pub async fn start(&self, config: &Config, answers: &Answers) -> Result<String, SetupError> {
+    pub async fn start(
+        &self,
+        config: &Config,
+        answers: &SetupAnswers,
+    ) -> Result<String, SetupError> {
         let (file, secret, address) =
             (self.file.display(), self.secret_file.display(), &answers.address);
         let next = if self.owner.is_some() && Path::new("/run/systemd/system").is_dir() {
@@ -193,7 +201,11 @@ impl Installation {
         ))
     }
 
-    async fn start_service(&self, config: &Config, answers: &Answers) -> Result<(), SetupError> {
+    async fn start_service(
+        &self,
+        config: &Config,
+        answers: &SetupAnswers,
+    ) -> Result<(), SetupError> {
         if let Some(folder) = answers.target.as_ref().filter(|it| it.starts_with('/')) {
             let (file, paths) = (Path::new(DROP_IN), format!("-{}", folder.replace('%', "%%")));
             fs::create_dir_all(file.with_file_name("")).map_err(at(file))?;
@@ -232,10 +244,13 @@ impl Installation {
         Err(format!("already_set_up: {sign}, so this machine belongs to a cluster. Change its settings in {file}; `roost status` names what is unsafe.").into())
     }
 
-    fn operator(&self, config: &Config) -> Result<Operator, SetupError> {
+    fn operator(&self, config: &Config) -> Result<LocalOperatorClient, SetupError> {
         let why =
             "setup_answer_invalid: --listen: name a port of 0.0.0.0, [::] or a loopback address";
-        Operator::new(local_url(config.listen).ok_or(why)?, &Secret::of(self.secret.as_bytes()))
+        LocalOperatorClient::new(
+            local_url(config.listen).ok_or(why)?,
+            &Secret::of(self.secret.as_bytes()),
+        )
     }
 
     /// This program, with no more rights than the service will have.
@@ -255,7 +270,7 @@ impl Installation {
     fn write_settings(
         &self,
         mut settings: Table,
-        answers: &Answers,
+        answers: &SetupAnswers,
         file: &Path,
     ) -> Result<(), SetupError> {
         if let Some(secret) = &answers.s3_secret {

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use super::SetupError;
-use super::answers::Answers;
-use crate::access::Access;
-use crate::operate::asking::Connection;
+use super::answers::SetupAnswers;
+use crate::access::ClusterAccess;
+use crate::operate::asking::OperatorConnection;
 use crate::operate::table::escaped;
 
 const POLL_PERIOD: Duration = Duration::from_millis(200);
@@ -29,22 +29,22 @@ const ORDER_MAX: Duration = Duration::from_mins(10);
 const ORDERS_MAX: usize = 2;
 
 /// A node in the staging folder. It ends when this is dropped, or this process ends.
-pub(super) struct Process {
+pub(super) struct StagingNode {
     child: Child,
     log: PathBuf,
 }
 
 /// The operator's routes of the node on this machine.
-pub(super) struct Operator(Connection);
+pub(super) struct LocalOperatorClient(OperatorConnection);
 
-impl Process {
+impl StagingNode {
     pub(super) fn start(command: &mut Command, log: &Path) -> Result<Self, SetupError> {
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(File::create(log)?);
         Ok(Self { child: command.spawn()?, log: log.to_owned() })
     }
 
     /// Waits until it serves.
-    pub(super) async fn ready(&mut self, operator: &Operator) -> Result<(), SetupError> {
+    pub(super) async fn ready(&mut self, operator: &LocalOperatorClient) -> Result<(), SetupError> {
         let is_ready = tokio::select! {
             is_ready = operator.is_ready() => is_ready,
             _ = self.ended() => false,
@@ -75,17 +75,21 @@ impl Process {
     }
 }
 
-impl Drop for Process {
+impl Drop for StagingNode {
     fn drop(&mut self) {
         // It may have ended already.
         self.child.kill().and_then(|()| self.child.wait()).ok();
     }
 }
 
-impl Operator {
+impl LocalOperatorClient {
     pub(super) fn new(url: String, secret: &Secret) -> Result<Self, SetupError> {
         let token = OperatorToken::of(secret).text().to_owned();
-        Ok(Self(Connection::new(Access { to: vec![url], authorities: String::new(), token })?))
+        Ok(Self(OperatorConnection::new(ClusterAccess {
+            to: vec![url],
+            authorities: String::new(),
+            token,
+        })?))
     }
 
     /// Waits for a node that has this secret: another program may have the port.
@@ -99,8 +103,8 @@ impl Operator {
     }
 
     /// Stores the answers that are no settings. The certificate comes last: authorities limit how many they issue.
-    pub(super) async fn fill(&self, answers: &Answers) -> Result<(), SetupError> {
-        let Answers { moderator, password, .. } = answers;
+    pub(super) async fn fill(&self, answers: &SetupAnswers) -> Result<(), SetupError> {
+        let SetupAnswers { moderator, password, .. } = answers;
         let account = json!({ "handle": moderator, "password": password, "label": "roost setup" });
         self.send(Method::POST, "accounts", Some(account)).await?;
         self.send(Method::PUT, &format!("moderators/{moderator}"), None).await?;

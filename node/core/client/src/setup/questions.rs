@@ -11,14 +11,14 @@ pub type SetupError = Box<dyn std::error::Error>;
 
 /// One thing that the set-up has to know.
 #[derive(Clone, Copy)]
-pub(super) struct Question {
+pub(super) struct SetupQuestion {
     pub(super) flag: &'static str,
     pub(super) text: &'static str,
     /// The answer that Enter gives. If it is empty, the flag is optional.
     pub(super) default: Option<&'static str>,
 }
 
-impl Question {
+impl SetupQuestion {
     /// Parses the value of the flag, or asks for one.
     pub(super) fn ask<T>(
         self,

@@ -8,5 +8,5 @@ mod recorder;
 mod spool;
 mod target;
 
-pub(crate) use recorder::{Author, OPERATOR_TOKEN, Recorder};
+pub(crate) use recorder::{AuditActor, AuditRecorder, OPERATOR_TOKEN};
 pub use target::redact;

@@ -22,7 +22,7 @@ use tasks::Shared;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use super::spool::Spool;
+use super::spool::AuditSpool;
 use super::target::target;
 use crate::keys::ApiKey;
 use crate::ports::Ports;
@@ -45,23 +45,23 @@ const SAMPLE_PERIOD: Duration = Duration::from_hours(1);
 const CHANGES_MAX: u64 = 1_000;
 
 /// The number of requests by key and operation.
-type Samples = BTreeMap<(Option<Id>, &'static str), u64>;
+type AuditSampleCounts = BTreeMap<(Option<Id>, &'static str), u64>;
 
 /// Most reads that a node remembers to have recorded. Beyond that, some are recorded again within their hour.
 const READS_MAX: usize = 100_000;
 
 /// A read by key, address, operation and target.
-type Read = (Option<Id>, IpAddr, &'static str, String);
+type AuditReadKey = (Option<Id>, IpAddr, &'static str, String);
 
-/// Least time between two updates of a [`Tally`] in the log.
+/// Least time between two updates of a [`AuditTally`] in the log.
 const TALLY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// By the end of their period, key and operation.
-type Tallies = BTreeMap<(Time, Option<Id>, &'static str), Tally>;
+type AuditTallies = BTreeMap<(Time, Option<Id>, &'static str), AuditTally>;
 
 /// One entry that counts the requests beyond the samples. Its result stays unknown, so the log lets it be replaced.
 #[derive(Clone, Debug)]
-struct Tally {
+struct AuditTally {
     first: AuditEntry,
     count: u64,
     replicated_count: u64,
@@ -69,7 +69,7 @@ struct Tally {
 
 /// Who makes a change.
 #[derive(Clone, Copy)]
-pub(crate) struct Author<'a> {
+pub(crate) struct AuditActor<'a> {
     pub(crate) key: Option<&'a ApiKey>,
     /// The external id of the user for whom a server acts.
     pub(crate) acts_for: Option<&'a str>,
@@ -78,25 +78,25 @@ pub(crate) struct Author<'a> {
 }
 
 #[derive(Debug)]
-pub(crate) struct Recorder {
+pub(crate) struct AuditRecorder {
     client: Client,
     ports: Ports,
     /// It is locked only on the threads for blocking work.
-    spool: OnceLock<Arc<Shared<Spool>>>,
+    spool: OnceLock<Arc<Shared<AuditSpool>>>,
     /// The entries that no disk has taken.
     unwritten: Shared<Vec<AuditEntry>>,
     /// Signals an entry that is not replicated.
     waiting: Notify,
     /// The end of the period, and its requests.
-    samples: Shared<(Time, Samples)>,
-    tallies: Shared<Tallies>,
+    samples: Shared<(Time, AuditSampleCounts)>,
+    tallies: Shared<AuditTallies>,
     /// The end of the period, and the reads that are recorded in it.
-    reads: Shared<(Time, BTreeSet<Read>)>,
+    reads: Shared<(Time, BTreeSet<AuditReadKey>)>,
 }
 
 /// A change whose beginning is recorded. If this is dropped, its result stays unknown.
-pub(crate) struct Recording<'a> {
-    recorder: &'a Recorder,
+pub(crate) struct PendingAuditEntry<'a> {
+    recorder: &'a AuditRecorder,
     entry: AuditEntry,
     permission: Permission,
     path: &'static str,
@@ -107,27 +107,27 @@ pub(crate) struct Recording<'a> {
     /// Names the user for whom a server acts, before the rest of the target.
     prefix: String,
     /// If it succeeds, its repeats in this hour are not recorded.
-    read: Option<Read>,
+    read: Option<AuditReadKey>,
 }
 
-impl Recorder {
+impl AuditRecorder {
     pub(crate) fn new(client: Client, ports: Ports) -> Self {
         let (spool, unwritten, waiting, samples, tallies, reads) = Default::default();
         Self { client, ports, spool, unwritten, waiting, samples, tallies, reads }
     }
 
     pub(crate) fn open_spool(&self, path: PathBuf) {
-        self.spool.get_or_init(|| Arc::new(Shared::new(Spool(path))));
+        self.spool.get_or_init(|| Arc::new(Shared::new(AuditSpool(path))));
     }
 
-    /// As [`Recorder::begin`] for a `GET`, but only once an hour where programs poll.
+    /// As [`AuditRecorder::begin`] for a `GET`, but only once an hour where programs poll.
     pub(crate) async fn begin_read<'a>(
         &'a self,
-        author: Author<'_>,
+        author: AuditActor<'_>,
         (operation, path): (&'static str, &'static str),
         permission: Permission,
         input: &'a Input,
-    ) -> Result<Option<Recording<'a>>, Problem> {
+    ) -> Result<Option<PendingAuditEntry<'a>>, Problem> {
         let begin = || self.begin(author, (operation, path), permission, input);
         match permission.audit {
             Audit::Access => {}
@@ -151,7 +151,7 @@ impl Recorder {
         Ok(recording)
     }
 
-    fn note_read(&self, read: Read) {
+    fn note_read(&self, read: AuditReadKey) {
         let now = self.client.now();
         self.reads.with(|(until, recorded)| {
             if now >= *until || recorded.len() == READS_MAX {
@@ -164,11 +164,11 @@ impl Recorder {
     /// Records that a change begins, if its permission asks for that. After an error it must not be made.
     pub(crate) async fn begin<'a>(
         &'a self,
-        author: Author<'_>,
+        author: AuditActor<'_>,
         (operation, path): (&'static str, &'static str),
         permission: Permission,
         input: &'a Input,
-    ) -> Result<Option<Recording<'a>>, Problem> {
+    ) -> Result<Option<PendingAuditEntry<'a>>, Problem> {
         let key = author.key.map(|it| it.id);
         if permission.audit == Audit::Off {
             return Ok(None);
@@ -203,14 +203,14 @@ impl Recorder {
         };
         let sample = if is_sampled { number } else { 0 };
         if sample > SAMPLES_MAX {
-            let new = || Tally { first: entry.clone(), count: 0, replicated_count: 0 };
+            let new = || AuditTally { first: entry.clone(), count: 0, replicated_count: 0 };
             self.tallies
                 .with(|it| it.entry((until, key, operation)).or_insert_with(new).count += 1);
             self.waiting.notify_one();
         }
         let is_replicated =
             sample <= SAMPLES_MAX && self.store_beginning(entry.clone(), permission).await?;
-        Ok(Some(Recording {
+        Ok(Some(PendingAuditEntry {
             recorder: self,
             entry,
             permission,
@@ -276,13 +276,13 @@ impl Recorder {
             self.unwritten.with(|it| drop(it.drain(..batch.len())));
         }
         self.forward_tallies().await?;
-        let size = self.on_spool(Spool::size).await?;
+        let size = self.on_spool(AuditSpool::size).await?;
         if size == 0 {
             return Ok(());
         }
         // The file may be long, so it is read only once the log answers.
         self.replicate(CHANGE_LOG, Vec::new(), REQUEST_DEADLINE).await?;
-        for batch in self.on_spool(Spool::read).await?.chunks(BATCH_ENTRIES_MAX) {
+        for batch in self.on_spool(AuditSpool::read).await?.chunks(BATCH_ENTRIES_MAX) {
             self.replicate(CHANGE_LOG, batch.to_vec(), REQUEST_DEADLINE).await?;
         }
         self.on_spool(move |it| it.remove(size)).await
@@ -295,7 +295,7 @@ impl Recorder {
             all.clone()
         });
         due.retain(|_, it| it.replicated_count < it.count);
-        for (id, Tally { first, count, .. }) in &due {
+        for (id, AuditTally { first, count, .. }) in &due {
             let target = format!("({count} more in this hour)");
             self.replicate(
                 CHANGE_LOG,
@@ -347,7 +347,7 @@ impl Recorder {
 
     async fn on_spool<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Spool) -> io::Result<T> + Send + 'static,
+        work: impl FnOnce(&AuditSpool) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let spool = Arc::clone(self.spool.get().ok_or(io::ErrorKind::Unsupported)?);
         let done = self.ports.offload.run(move || spool.with(|it| work(it))).await.flatten();
@@ -359,7 +359,7 @@ impl Recorder {
         let now = self.client.now();
         self.samples.with(|(until, counts)| {
             if now >= *until {
-                (*until, *counts) = (now + SAMPLE_PERIOD, Samples::new());
+                (*until, *counts) = (now + SAMPLE_PERIOD, AuditSampleCounts::new());
             }
             (*until, *counts.entry((key, operation)).and_modify(|it| *it += 1).or_insert(1))
         })
@@ -370,7 +370,7 @@ fn log_of(permission: &Permission) -> KeyringId {
     if permission.audit == Audit::Access { ACCESS_LOG } else { CHANGE_LOG }
 }
 
-impl Recording<'_> {
+impl PendingAuditEntry<'_> {
     /// Records the result: the reply as JSON, or a problem. The detail of a problem may quote the input, and is left out.
     pub(crate) async fn end(mut self, result: Result<&str, &Problem>) {
         let reply = result.ok().and_then(|it| serde_json::from_str(it).ok()).unwrap_or(Value::Null);
@@ -398,7 +398,7 @@ impl Recording<'_> {
     }
 }
 
-impl Drop for Recording<'_> {
+impl Drop for PendingAuditEntry<'_> {
     fn drop(&mut self) {
         let AuditEntry { who, address, operation, target, request_id, result, .. } = &self.entry;
         tracing::info!(trace = %request_id, who, address, result, "change by an operator: {operation} {target}");

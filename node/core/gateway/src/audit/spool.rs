@@ -9,9 +9,9 @@ use base::audit::api::AuditEntry;
 /// Largest spool, in bytes: about 100,000 changes.
 const SPOOL_BYTES_MAX: u64 = 64 << 20;
 
-pub(super) struct Spool(pub(super) PathBuf);
+pub(super) struct AuditSpool(pub(super) PathBuf);
 
-impl Spool {
+impl AuditSpool {
     /// Appends an entry, and syncs it.
     pub(super) fn append(&self, entry: &AuditEntry) -> io::Result<()> {
         let mut file = File::options().append(true).create(true).open(&self.0)?;

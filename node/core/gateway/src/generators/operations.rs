@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::names::{renames, summary};
-use super::samples::Samples;
+use super::samples::BodyExamples;
 use super::schemas::{fields, fields_mut, reference};
 
 const JSON: &str = "application/json";
@@ -20,7 +20,7 @@ pub(crate) fn simplify_operations(document: &mut Value) {
     let mut paths = document["paths"].take();
     rename(&mut paths);
     let schemas = &document["components"]["schemas"];
-    let samples = Samples::new(schemas);
+    let samples = BodyExamples::new(schemas);
     for (_, operation) in fields_mut(&mut paths).flat_map(|it| fields_mut(it.1)) {
         let name = operation["operationId"].as_str().unwrap_or_default().to_owned();
         summarize(operation, &name);

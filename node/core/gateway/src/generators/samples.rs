@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 /// Nesting at which an example ends: a schema may contain itself.
 const DEPTH_MAX: usize = 12;
 
-pub(super) struct Samples<'a> {
+pub(super) struct BodyExamples<'a> {
     schemas: &'a Value,
     by_name: Value,
 }
 
-impl<'a> Samples<'a> {
+impl<'a> BodyExamples<'a> {
     pub(super) fn new(schemas: &'a Value) -> Self {
         let by_name = serde_json::from_str(include_str!("samples.json")).expect("it is JSON");
         Self { schemas, by_name }

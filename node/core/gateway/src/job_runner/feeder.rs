@@ -19,7 +19,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::timeout;
 
 use crate::job_runner::handle::JobHandle;
-use crate::job_runner::partition::{LEASE_SECONDS, Partition};
+use crate::job_runner::partition::{LEASE_SECONDS, PartitionState};
 use crate::job_runner::span::JobSpan;
 use crate::job_runner::worker::{Failure, Job, Worker};
 
@@ -40,7 +40,7 @@ const RETRY: Duration = Duration::from_millis(200);
 pub(crate) struct Feeder {
     pub(crate) client: Client,
     pub(crate) worker: Arc<Worker>,
-    pub(crate) partition: Arc<Partition>,
+    pub(crate) partition: Arc<PartitionState>,
     /// One permit for each job of the queue that may run at once.
     pub(crate) capacity: Arc<Semaphore>,
     /// Threads of the jobs.

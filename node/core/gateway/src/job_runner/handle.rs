@@ -6,13 +6,13 @@ use std::sync::Arc;
 use base::jobs::api::{CHECKPOINT_BYTES_MAX, Lease, Progress};
 use runtime::client::Client;
 
-use crate::job_runner::partition::Partition;
+use crate::job_runner::partition::PartitionState;
 use crate::job_runner::worker::Failure;
 
 /// The context of a running job: checkpoints, progress and calls to entities. Clones share state.
 #[derive(Clone)]
 pub struct JobHandle {
-    pub(crate) partition: Arc<Partition>,
+    pub(crate) partition: Arc<PartitionState>,
     pub(crate) lease: Lease,
     pub(crate) client: Client,
 }

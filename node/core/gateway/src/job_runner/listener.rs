@@ -11,13 +11,13 @@ use runtime::calls::address;
 use runtime::client::Client;
 use runtime::follow::Event;
 
-use crate::job_runner::partition::Partition;
+use crate::job_runner::partition::PartitionState;
 
 /// Before a stream is followed again.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// Listens until the node ends.
-pub(crate) async fn listen(client: Client, partition: Arc<Partition>) -> Result<(), String> {
+pub(crate) async fn listen(client: Client, partition: Arc<PartitionState>) -> Result<(), String> {
     let context = client.router().peers().context().clone();
     let stream = StreamId { entity: address::<Partitions>(&partition.id), stream: Events::TAG };
     loop {

@@ -14,22 +14,22 @@ use tokio::task::AbortHandle;
 pub(crate) const LEASE_SECONDS: u32 = 10;
 
 /// A partition as the pool sees it.
-pub(crate) struct Partition {
+pub(crate) struct PartitionState {
     pub(crate) id: PartitionId,
     /// There may be something to take.
     pub(crate) is_ready: AtomicBool,
     /// Jobs are being taken.
     pub(crate) is_taking: AtomicBool,
-    /// Woken with [`Partition::is_ready`].
+    /// Woken with [`PartitionState::is_ready`].
     pub(crate) ready: Notify,
     /// Woken when there is something to report.
     pub(crate) reports: Notify,
-    jobs: Shared<Jobs>,
+    jobs: Shared<PartitionJobs>,
 }
 
 #[derive(Default)]
-struct Jobs {
-    running: BTreeMap<Lease, Running>,
+struct PartitionJobs {
+    running: BTreeMap<Lease, LeasedJobTask>,
     finished: Vec<FinishedJob>,
     /// Whether endings are on their way.
     is_reporting: bool,
@@ -39,7 +39,7 @@ struct Jobs {
 
 /// A job that runs here.
 #[derive(Default)]
-struct Running {
+struct LeasedJobTask {
     task: Option<AbortHandle>,
     checkpoint: Option<String>,
     progress: Option<Progress>,
@@ -48,7 +48,7 @@ struct Running {
     waiting: Vec<oneshot::Sender<()>>,
 }
 
-impl Partition {
+impl PartitionState {
     pub(crate) fn new(id: PartitionId) -> Self {
         Self {
             id,
@@ -70,7 +70,7 @@ impl Partition {
     pub(crate) fn begin(&self, lease: Lease, checkpoint: Option<String>, now: Moment) {
         self.jobs.with(|jobs| {
             jobs.held.get_or_insert(now);
-            jobs.running.insert(lease, Running { checkpoint, ..Running::default() });
+            jobs.running.insert(lease, LeasedJobTask { checkpoint, ..LeasedJobTask::default() });
         });
     }
 
@@ -112,7 +112,7 @@ impl Partition {
         });
     }
 
-    /// The endings that are to be reported. They count as that until [`Partition::reported`].
+    /// The endings that are to be reported. They count as that until [`PartitionState::reported`].
     pub(crate) fn take_finished(&self) -> Vec<FinishedJob> {
         self.jobs.with(|jobs| {
             jobs.is_reporting = true;
@@ -130,7 +130,7 @@ impl Partition {
     pub(crate) fn extensions(&self, is_due: bool) -> Vec<(usize, Extension)> {
         self.jobs.with(|jobs| {
             let wanted = jobs.running.iter_mut().filter(|(_, it)| is_due || it.is_new);
-            let extension = |(lease, running): (&Lease, &mut Running)| {
+            let extension = |(lease, running): (&Lease, &mut LeasedJobTask)| {
                 let checkpoint = running.checkpoint.clone().filter(|_| running.is_new);
                 running.is_new = false;
                 let (lease, progress) = (*lease, running.progress.take());
@@ -222,7 +222,7 @@ impl Partition {
     }
 }
 
-impl Jobs {
+impl PartitionJobs {
     fn end(&mut self, lease: Lease, ending: Ending) {
         // One that was stopped is not known any more, and was reported if there was something to report.
         if let Some(running) = self.running.remove(&lease) {

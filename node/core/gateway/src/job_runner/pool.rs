@@ -1,10 +1,9 @@
 //! Start and drain of the worker pool.
 
-use std::fmt;
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use std::{fmt, io};
 
 use base::jobs::api::{
     ChangeQueue, Configure, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId,
@@ -20,7 +19,7 @@ use tokio::time::timeout;
 
 use crate::job_runner::feeder::Feeder;
 use crate::job_runner::listener::listen;
-use crate::job_runner::partition::Partition;
+use crate::job_runner::partition::PartitionState;
 use crate::job_runner::release::release;
 use crate::job_runner::reporter::report;
 use crate::job_runner::worker::Worker;
@@ -42,7 +41,7 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// The worker pool of a node.
 pub struct Pool {
-    intake: Intake,
+    intake: IntakeState,
     threads: Runtime,
     supervisor: Supervisor,
     /// The names of its children there.
@@ -51,8 +50,8 @@ pub struct Pool {
 
 /// Whether a pool takes jobs.
 #[derive(Clone)]
-struct Intake {
-    partitions: Vec<Arc<Partition>>,
+struct IntakeState {
+    partitions: Vec<Arc<PartitionState>>,
     context: NodeContext,
     draining: watch::Sender<bool>,
     /// Set when the node stops: it takes no jobs again.
@@ -81,7 +80,7 @@ impl Pool {
             feeders.extend(worker.queue.partitions().map(|partition| Feeder {
                 client: client.clone(),
                 worker: Arc::clone(&worker),
-                partition: Arc::new(Partition::new(partition)),
+                partition: Arc::new(PartitionState::new(partition)),
                 capacity: Arc::clone(&capacity),
                 threads: threads.handle().clone(),
                 me,
@@ -90,7 +89,7 @@ impl Pool {
             }));
         }
         let partitions = feeders.iter().map(|it| Arc::clone(&it.partition)).collect();
-        let intake = Intake { partitions, context, draining, is_final: Arc::default() };
+        let intake = IntakeState { partitions, context, draining, is_final: Arc::default() };
         let mut children = supervise(client, feeders, me);
         let (supervisor, name) = (client.supervisor().clone(), format!("jobs.drain {}", me.life));
         let (following, router) = (intake.clone(), client.router().clone());
@@ -113,7 +112,7 @@ impl Pool {
     }
 }
 
-impl Intake {
+impl IntakeState {
     /// Drains the pool whenever an operator drains its node, or the cluster is paused.
     async fn follow(self, router: Router) -> Result<(), String> {
         let mut rosters = router.rosters();

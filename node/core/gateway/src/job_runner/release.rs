@@ -9,7 +9,7 @@ use runtime::calls::call;
 use runtime::client::Client;
 
 use crate::job_runner::feeder::is_led_here;
-use crate::job_runner::partition::Partition;
+use crate::job_runner::partition::PartitionState;
 
 /// Poll interval for nodes that are down.
 const PERIOD: Duration = Duration::from_millis(250);
@@ -17,7 +17,7 @@ const PERIOD: Duration = Duration::from_millis(250);
 /// Releases the jobs of earlier lives of this node, then those of nodes that count as down.
 pub(crate) async fn release(
     client: Client,
-    partitions: Vec<Arc<Partition>>,
+    partitions: Vec<Arc<PartitionState>>,
     me: WorkerId,
 ) -> Result<(), String> {
     let context = client.router().peers().context().clone();

@@ -8,7 +8,7 @@ use base::jobs::api::{Ending, Extend, Extension, Finish, FinishedJob};
 use runtime::calls::call;
 use runtime::client::Client;
 
-use crate::job_runner::partition::{LEASE_SECONDS, Partition};
+use crate::job_runner::partition::{LEASE_SECONDS, PartitionState};
 
 /// Interval between extensions of a lease: two may be lost before it expires.
 const PERIOD: Duration = Duration::from_secs(3);
@@ -29,7 +29,7 @@ const MOVED_BYTES: usize = 5_000;
 const ATTEMPTS: usize = 3;
 
 /// Reports until the node ends.
-pub(crate) async fn report(client: Client, partition: Arc<Partition>) -> Result<(), String> {
+pub(crate) async fn report(client: Client, partition: Arc<PartitionState>) -> Result<(), String> {
     let context = client.router().peers().context().clone();
     let mut extended = context.now();
     loop {
@@ -55,7 +55,7 @@ pub(crate) async fn report(client: Client, partition: Arc<Partition>) -> Result<
     }
 }
 
-async fn finish(client: &Client, partition: &Partition) {
+async fn finish(client: &Client, partition: &PartitionState) {
     let text = |it: &FinishedJob| {
         let error = match &it.ending {
             Ending::Done => 0,
@@ -100,7 +100,7 @@ fn batches<T>(reports: Vec<T>, text_bytes: impl Fn(&T) -> usize) -> Vec<Vec<T>> 
     batches
 }
 
-async fn extend(client: &Client, partition: &Partition, extensions: &[Extension]) {
+async fn extend(client: &Client, partition: &PartitionState, extensions: &[Extension]) {
     let asked = client.router().peers().context().now();
     match call(client, &partition.id, &Extend { leases: extensions.to_vec() }).await {
         Ok(Ok(states)) => partition.extended(extensions, &states.leases, asked),

@@ -13,7 +13,7 @@ use crate::job_runner::feeder::is_led_here;
 
 /// Jobs of the partitions of a queue that a node leads.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Surveyed {
+pub struct QueueSurvey {
     /// How many there are.
     pub counts: Counts,
     /// Since when the job waits that has been ready for longest.
@@ -21,8 +21,8 @@ pub struct Surveyed {
 }
 
 /// Looks at all queues of the system. What does not answer is left out.
-pub async fn survey(client: &Client) -> BTreeMap<QueueId, Surveyed> {
-    let mut surveyed: BTreeMap<QueueId, Surveyed> = BTreeMap::new();
+pub async fn survey(client: &Client) -> BTreeMap<QueueId, QueueSurvey> {
+    let mut surveyed: BTreeMap<QueueId, QueueSurvey> = BTreeMap::new();
     let mut cursor = None;
     loop {
         let list = ListQueues { prefix: String::new(), cursor, limit: PageLimit::MAX };

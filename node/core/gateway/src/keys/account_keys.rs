@@ -14,18 +14,18 @@ use crate::admission::{Credentials, Entry, Target};
 use crate::part::Mount;
 use crate::problem::late;
 
-type Verifying = BoxFuture<'static, Result<Caller, Problem>>;
+type KeyVerifyFuture = BoxFuture<'static, Result<Caller, Problem>>;
 
-type Verify = dyn Fn(&str, Target<'_>) -> Option<Verifying> + Send + Sync;
+type KeyVerifyFn = dyn Fn(&str, Target<'_>) -> Option<KeyVerifyFuture> + Send + Sync;
 
 /// The verifier of one part.
-pub(crate) struct AccountKeys(Box<Verify>);
+pub(crate) struct AccountKeys(Box<KeyVerifyFn>);
 
 impl Mount<'_> {
     /// Accepts the part's own keys as bearer tokens. `verify` yields none for other tokens, and for routes that they do not open.
     pub fn account_keys(
         &mut self,
-        verify: impl Fn(&str, Target<'_>) -> Option<Verifying> + Send + Sync + 'static,
+        verify: impl Fn(&str, Target<'_>) -> Option<KeyVerifyFuture> + Send + Sync + 'static,
     ) {
         self.declarations.account_keys.push(AccountKeys(Box::new(verify)));
     }

@@ -34,14 +34,14 @@ const LOOKUP_PERIOD: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug)]
 pub struct KeyCache {
     pub(super) client: Client,
-    pub(super) known: watch::Sender<Known>,
+    pub(super) known: watch::Sender<KeyCacheState>,
     /// The uses that the keyring has not been told of.
     pub(super) uses: Arc<Shared<BTreeMap<Id, Time>>>,
     pub(super) old: Arc<OnceLock<Box<dyn OldKeys>>>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Known {
+pub(super) struct KeyCacheState {
     pub(super) all: ScopedKeys,
     /// Whether the keyring has answered since the node started. Until then the keys are those of the node's file.
     is_confirmed: bool,
@@ -49,7 +49,7 @@ pub(super) struct Known {
     was_asked: bool,
 }
 
-impl Known {
+impl KeyCacheState {
     fn get(&self, id: Id) -> Option<&ScopedKey> {
         let keys = &self.all.keys;
         keys.binary_search_by_key(&id, |it| it.key.id).ok().map(|at| &keys[at])
@@ -151,7 +151,7 @@ impl KeyCache {
     async fn get(&self, id: Id) -> Result<ScopedKey, Problem> {
         let is_old =
             || Duration::from_micros(self.client.now().0.abs_diff(id.time().0)) > NEW_KEY_AGE_MAX;
-        let is_current = |it: &Known| {
+        let is_current = |it: &KeyCacheState| {
             if it.get(id).is_some() { it.was_asked } else { it.is_confirmed && is_old() }
         };
         let is_hit = is_current(&self.known.borrow());
@@ -168,7 +168,7 @@ impl KeyCache {
 
     /// Brings the copy up to date. Yields whether the keyring has answered.
     pub(super) async fn reload(&self) -> bool {
-        let version = |it: &Known| it.is_confirmed.then_some(it.all.version);
+        let version = |it: &KeyCacheState| it.is_confirmed.then_some(it.all.version);
         let read = ReadScopedKeys { known: version(&self.known.borrow()) };
         let answer = timeout(RELOAD_TIMEOUT, ask(&self.client, &KeyringId::ONLY, &read)).await;
         let Ok(Ok(Ok(all))) = answer else {
@@ -178,7 +178,7 @@ impl KeyCache {
         self.known.send_if_modified(|known| {
             let is_newer = Some(all.version) > version(known);
             if is_newer {
-                *known = Known { all, is_confirmed: true, was_asked: true };
+                *known = KeyCacheState { all, is_confirmed: true, was_asked: true };
             }
             is_newer
         });

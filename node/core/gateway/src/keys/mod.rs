@@ -23,5 +23,5 @@ pub use base::api_keys::api::{
 pub use cache::KeyCache;
 pub use migration::OldKeys;
 pub use part::Keys;
-pub(crate) use scopes::{Declarations, check_key};
+pub(crate) use scopes::{ScopeDeclarations, check_key};
 pub use scopes::{ScopeForm, scope_missing};

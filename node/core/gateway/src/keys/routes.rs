@@ -13,14 +13,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::json;
 
-use super::Declarations;
+use super::ScopeDeclarations;
 use super::listing::{KeyKind, KeyPage, ListedKey, page};
 use crate::action::{Action, Invocation, Nothing};
 use crate::adapter::AdapterRequest;
 use crate::admission::Pass;
 use crate::audit::OPERATOR_TOKEN;
 use crate::page::Page;
-use crate::paging::{Wanted, own_parameters};
+use crate::paging::{PageSelection, own_parameters};
 use crate::part::Mount;
 use crate::problem::{DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND, TIMEOUT};
 
@@ -165,7 +165,8 @@ async fn revoke(invocation: Invocation, _: Nothing) -> Result<ListedKey, Problem
 
 async fn list(request: AdapterRequest, pass: Pass) -> Result<Response, Problem> {
     let AdapterRequest { gateway, head, .. } = request;
-    let Wanted { limit, cursor } = Wanted::in_query(head.uri.query().unwrap_or_default())?;
+    let PageSelection { limit, cursor } =
+        PageSelection::in_query(head.uri.query().unwrap_or_default())?;
     let (from, limit) = (cursor.unwrap_or(Id::MIN), limit.unwrap_or(PageLimit::MAX));
     // These come first, so that a key that is being moved is in one of the two answers.
     let outside = match gateway.keys().old.get() {
@@ -184,7 +185,7 @@ fn own_key(key: Option<ApiKey>) -> OwnKey {
     OwnKey { id: Some(id), name, scopes, expires_at }
 }
 
-fn scopes(declared: &Declarations) -> Vec<ScopeView> {
+fn scopes(declared: &ScopeDeclarations) -> Vec<ScopeView> {
     let forms = declared.forms.iter().map(|it| (it.name, BTreeSet::new()));
     let all = declared.scopes.clone().into_iter().chain(forms);
     all.map(|(name, operations)| ScopeView { name, operations }).collect()

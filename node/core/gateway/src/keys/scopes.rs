@@ -29,7 +29,7 @@ pub struct ScopeForm {
 
 /// All that services and parts have declared.
 #[derive(Debug, Default)]
-pub(crate) struct Declarations {
+pub(crate) struct ScopeDeclarations {
     /// The permissions of parts by `operationId`, until all parts are open.
     of_parts: BTreeMap<&'static str, Permission>,
     /// The permissions by path and method.
@@ -65,7 +65,7 @@ impl Mount<'_> {
     }
 }
 
-impl Declarations {
+impl ScopeDeclarations {
     /// Finds method and path of each permission, once all parts are open.
     ///
     /// # Panics

@@ -18,11 +18,11 @@ use tokio::time::sleep;
 
 use super::aliases::Alias;
 use super::routes::FREE;
-use super::rules::{Enforced, Rules, counters};
-use super::standing::{Standing, seconds};
-use super::table::Table;
+use super::rules::{ActiveRules, CompiledRule, counters};
+use super::standing::{QuotaStatus, seconds};
+use super::table::CounterCache;
 use super::upkeep::{TASKS, keep, learn_rules};
-use super::visitor::{Asked, Visitor};
+use super::visitor::{LimitedRequest, Visitor};
 use crate::admission::Target;
 use crate::ports::Ports;
 use crate::problem::TOO_MANY_REQUESTS;
@@ -32,17 +32,17 @@ const SPREAD_PART: u64 = 4;
 
 /// Decides about requests. Clones share state.
 #[derive(Clone)]
-pub(crate) struct Limiter(pub(super) Arc<Inner>);
+pub(crate) struct Limiter(pub(super) Arc<LimiterState>);
 
-pub(super) struct Inner {
+pub(super) struct LimiterState {
     pub(super) client: Client,
     ports: Ports,
     /// A moment, and the time that it was.
     born: (Moment, Time),
     pub(super) settings: Vec<SetLimit>,
     pub(super) requests: IntCounterVec,
-    pub(super) rules: Shared<Arc<Rules>>,
-    pub(super) table: Shared<Table>,
+    pub(super) rules: Shared<Arc<ActiveRules>>,
+    pub(super) table: Shared<CounterCache>,
     /// Whether the background work runs.
     pub(super) is_kept: AtomicBool,
     /// The last request, in microseconds since 1970.
@@ -83,17 +83,31 @@ impl Limiter {
     pub(crate) fn new(client: Client, ports: Ports, settings: Vec<SetLimit>) -> Self {
         let born = (client.router().peers().context().now(), ports.clock.now());
         let requests = counters();
-        let rules =
-            Shared::new(Arc::new(Rules::new(&settings, Vec::new(), Arc::default(), &requests)));
+        let rules = Shared::new(Arc::new(ActiveRules::new(
+            &settings,
+            Vec::new(),
+            Arc::default(),
+            &requests,
+        )));
         let (table, is_kept, asked_at) = Default::default();
-        let inner =
-            Inner { client, ports, born, settings, requests, rules, table, is_kept, asked_at };
+        let inner = LimiterState {
+            client,
+            ports,
+            born,
+            settings,
+            requests,
+            rules,
+            table,
+            is_kept,
+            asked_at,
+        };
         Self(Arc::new(inner))
     }
 
     /// Sets the other names of routes, before the first request, and begins to learn the rules of operators.
     pub(super) fn set_aliases(&self, aliases: Vec<Alias>) {
-        let rules = Rules::new(&self.0.settings, Vec::new(), aliases.into(), &self.0.requests);
+        let rules =
+            ActiveRules::new(&self.0.settings, Vec::new(), aliases.into(), &self.0.requests);
         self.0.rules.with(|it| *it = Arc::new(rules));
         self.0.client.supervisor().spawn(TASKS, learn_rules(self.clone()));
     }
@@ -113,7 +127,7 @@ impl Limiter {
         let target = Target::of(request.method(), request.uri(), request.extensions());
         // It is then treated as a health check, which also gets the headers.
         let target = if is_free { Target { path: FREE[0], ..target } } else { target };
-        held_back(self.decide(visitor, &Asked { target, account: None }, Scope::Arrival))
+        held_back(self.decide(visitor, &LimitedRequest { target, account: None }, Scope::Arrival))
     }
 
     /// Decides about a request whose caller is known.
@@ -124,7 +138,7 @@ impl Limiter {
         caller: &Caller,
         scope: Scope,
     ) -> impl Future<Output = Result<Permit, Problem>> + use<> {
-        held_back(self.decide(visitor, &Asked { target, account: account(caller) }, scope))
+        held_back(self.decide(visitor, &LimitedRequest { target, account: account(caller) }, scope))
     }
 
     /// Whether a rule counts the requests to a target by account.
@@ -146,7 +160,7 @@ impl Limiter {
     pub(super) fn decide(
         &self,
         visitor: &Visitor,
-        asked: &Asked<'_>,
+        asked: &LimitedRequest<'_>,
         scope: Scope,
     ) -> Result<(Permit, Duration), Problem> {
         let (rules, now) = (self.0.rules.with(|it| Arc::clone(it)), self.now());
@@ -163,7 +177,7 @@ impl Limiter {
             }
             if is_free || (rule.exempts(visitor.address) && visitor.may_be_exempt(asked.target)) {
                 if rule.rule.mode == Mode::Enforce {
-                    visitor.standings.note(|| Standing::untouched(rule));
+                    visitor.standings.note(|| QuotaStatus::untouched(rule));
                 }
                 continue;
             }
@@ -182,16 +196,16 @@ impl Limiter {
                 return Err(self.refuse(visitor, rule, verdict.retry_after));
             }
             delay = delay.max(verdict.delay);
-            visitor.standings.note(|| Standing::of(rule, &verdict));
+            visitor.standings.note(|| QuotaStatus::of(rule, &verdict));
         }
         Ok((permit, delay))
     }
 
-    fn refuse(&self, visitor: &Visitor, rule: &Arc<Enforced>, wait: Duration) -> Problem {
+    fn refuse(&self, visitor: &Visitor, rule: &Arc<CompiledRule>, wait: Duration) -> Problem {
         let wait = seconds(wait);
         let drawn = u64::from_le_bytes(self.0.ports.bytes());
         let wait = wait + drawn % (wait / SPREAD_PART + 2);
-        visitor.standings.note(|| Standing::refused(rule, wait));
+        visitor.standings.note(|| QuotaStatus::refused(rule, wait));
         let name = &rule.rule.name;
         TOO_MANY_REQUESTS.because(format!(
             "The rate limit `{name}` is reached. Nothing happened; try again in {wait} seconds."

@@ -14,8 +14,8 @@ use super::aliases::{Alias, widen};
 
 /// Rules that hold now, by name.
 #[derive(Debug)]
-pub(super) struct Rules {
-    all: Vec<Arc<Enforced>>,
+pub(super) struct ActiveRules {
+    all: Vec<Arc<CompiledRule>>,
     /// What operators had set when it was made.
     of_operators: Vec<SetLimit>,
     pub(super) aliases: Arc<[Alias]>,
@@ -23,7 +23,7 @@ pub(super) struct Rules {
 
 /// A rule, ready to be applied.
 #[derive(Debug)]
-pub(super) struct Enforced {
+pub(super) struct CompiledRule {
     pub(super) rule: SetLimit,
     /// The rule that requests are matched against: it also has the routes that are named by an alias.
     pub(super) wide: SetLimit,
@@ -45,7 +45,7 @@ pub(super) fn counters() -> IntCounterVec {
     IntCounterVec::new(opts, &["limit", "outcome"]).expect("sound names")
 }
 
-impl Rules {
+impl ActiveRules {
     pub(super) fn new(
         settings: &[SetLimit],
         of_operators: Vec<SetLimit>,
@@ -56,8 +56,9 @@ impl Rules {
         let operators = of_operators.iter().map(|it| (&it.name, (it, Source::Operator)));
         let by_name: BTreeMap<_, _> = settings.chain(operators).collect();
         let all = by_name.into_values();
-        let all =
-            all.map(|(it, source)| Arc::new(Enforced::new(it.clone(), source, &aliases, requests)));
+        let all = all.map(|(it, source)| {
+            Arc::new(CompiledRule::new(it.clone(), source, &aliases, requests))
+        });
         Self { all: all.collect(), of_operators, aliases }
     }
 
@@ -66,12 +67,12 @@ impl Rules {
         self.of_operators != of_operators
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<Enforced>> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<CompiledRule>> {
         self.all.iter()
     }
 }
 
-impl Enforced {
+impl CompiledRule {
     fn new(rule: SetLimit, source: Source, aliases: &[Alias], requests: &IntCounterVec) -> Self {
         let counter = |outcome| requests.with_label_values(&[&rule.name.as_str(), &outcome]);
         let (passed, refused, would_refuse) =
@@ -141,7 +142,7 @@ mod tests {
             serde_json::from_str::<SetLimit>(&text).expect("a rule")
         };
         let of_operators = vec![rule("b", 7), rule("c", 8)];
-        let rules = Rules::new(
+        let rules = ActiveRules::new(
             &[rule("b", 1), rule("a", 2)],
             of_operators.clone(),
             Arc::default(),

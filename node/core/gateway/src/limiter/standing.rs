@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
-use base::limits::meter::Verdict;
+use base::limits::meter::RateLimitVerdict;
 use entity::Time;
 use tasks::Shared;
 
-use super::rules::Enforced;
+use super::rules::CompiledRule;
 
 const POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
@@ -20,8 +20,8 @@ const RESET: HeaderName = HeaderName::from_static("x-ratelimit-reset");
 
 /// How a client stands under one rule.
 #[derive(Debug)]
-pub(super) struct Standing {
-    rule: Arc<Enforced>,
+pub(super) struct QuotaStatus {
+    rule: Arc<CompiledRule>,
     remaining: u64,
     reset_seconds: u64,
     is_refused: bool,
@@ -29,37 +29,37 @@ pub(super) struct Standing {
 
 /// How a client stands under all rules that were applied. Clones share state.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Standings(Option<Arc<Shared<Vec<Standing>>>>);
+pub(super) struct QuotaStatuses(Option<Arc<Shared<Vec<QuotaStatus>>>>);
 
-impl Standing {
+impl QuotaStatus {
     /// The standing after a verdict.
-    pub(super) fn of(rule: &Arc<Enforced>, verdict: &Verdict) -> Self {
+    pub(super) fn of(rule: &Arc<CompiledRule>, verdict: &RateLimitVerdict) -> Self {
         let remaining = verdict.remaining.min(rule.rule.limit.into());
         let reset_seconds = seconds(verdict.reset.max(verdict.retry_after));
         Self { rule: Arc::clone(rule), remaining, reset_seconds, is_refused: false }
     }
 
     /// The client is not counted.
-    pub(super) fn untouched(rule: &Arc<Enforced>) -> Self {
+    pub(super) fn untouched(rule: &Arc<CompiledRule>) -> Self {
         let remaining = rule.quota.capacity().min(rule.rule.limit.into());
         let reset_seconds = seconds(rule.quota.window());
         Self { rule: Arc::clone(rule), remaining, reset_seconds, is_refused: false }
     }
 
     /// The client is refused, and may come back later.
-    pub(super) fn refused(rule: &Arc<Enforced>, reset_seconds: u64) -> Self {
+    pub(super) fn refused(rule: &Arc<CompiledRule>, reset_seconds: u64) -> Self {
         Self { rule: Arc::clone(rule), remaining: 0, reset_seconds, is_refused: true }
     }
 }
 
-impl Standings {
+impl QuotaStatuses {
     /// Standings that the response will report in its headers.
     pub(super) fn reported() -> Self {
         Self(Some(Arc::new(Shared::new(Vec::new()))))
     }
 
     /// Records a standing, if the response reports them.
-    pub(super) fn note(&self, standing: impl FnOnce() -> Standing) {
+    pub(super) fn note(&self, standing: impl FnOnce() -> QuotaStatus) {
         if let Some(all) = &self.0 {
             all.with(|it| it.push(standing()));
         }
@@ -78,7 +78,7 @@ impl Standings {
     }
 }
 
-fn write(all: &[Standing], tightest: &Standing, headers: &mut HeaderMap, now: Time) {
+fn write(all: &[QuotaStatus], tightest: &QuotaStatus, headers: &mut HeaderMap, now: Time) {
     let policy = if let [only] = all {
         only.rule.policy.clone()
     } else {
@@ -87,7 +87,7 @@ fn write(all: &[Standing], tightest: &Standing, headers: &mut HeaderMap, now: Ti
         HeaderValue::from_bytes(&policies).expect("each was one")
     };
     let mut standing = String::with_capacity(48 * all.len());
-    for Standing { rule, remaining, reset_seconds, .. } in all {
+    for QuotaStatus { rule, remaining, reset_seconds, .. } in all {
         let comma = if standing.is_empty() { "" } else { ", " };
         let name = &rule.rule.name;
         write!(standing, "{comma}\"{name}\";r={remaining};t={reset_seconds}")

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::limits::Allowance;
 use base::limits::api::{CounterId, Settle, Settled};
-use base::limits::meter::{Quota, Verdict};
+use base::limits::meter::{Quota, RateLimitVerdict};
 use entity::Time;
 
 /// Most counters that a node knows: about 20 MB.
@@ -15,23 +15,29 @@ pub(super) const KEYS_MAX: usize = 65_536;
 
 /// Copies of counters.
 #[derive(Debug, Default)]
-pub(super) struct Table {
-    young: BTreeMap<CounterId, Entry>,
-    old: BTreeMap<CounterId, Entry>,
+pub(super) struct CounterCache {
+    young: BTreeMap<CounterId, CachedCounter>,
+    old: BTreeMap<CounterId, CachedCounter>,
     /// When the report to each counter is due.
     agenda: BTreeSet<(Time, CounterId)>,
 }
 
 #[derive(Debug)]
-struct Entry {
+struct CachedCounter {
     allowance: Allowance,
     /// Its place in the agenda.
     due: Option<Time>,
 }
 
-impl Table {
+impl CounterCache {
     /// Decides about a request, and takes its units if they are there.
-    pub(super) fn take(&mut self, id: CounterId, quota: &Quota, now: Time, units: u64) -> Verdict {
+    pub(super) fn take(
+        &mut self,
+        id: CounterId,
+        quota: &Quota,
+        now: Time,
+        units: u64,
+    ) -> RateLimitVerdict {
         if !self.young.contains_key(&id) {
             self.bring_in(id, quota, now);
         }
@@ -95,7 +101,7 @@ impl Table {
                 entry.due.map(|due| self.agenda.remove(&(due, id)));
             }
         }
-        let new = || Entry { allowance: Allowance::new(id, *quota, now), due: None };
+        let new = || CachedCounter { allowance: Allowance::new(id, *quota, now), due: None };
         let entry = self.old.remove(&id).unwrap_or_else(new);
         self.young.insert(id, entry);
     }
@@ -105,7 +111,7 @@ impl Table {
 fn plan(
     agenda: &mut BTreeSet<(Time, CounterId)>,
     id: CounterId,
-    entry: &mut Entry,
+    entry: &mut CachedCounter,
     now: Time,
     remaining: u64,
 ) {
@@ -130,9 +136,10 @@ mod tests {
 
     #[test]
     fn a_flood_of_subjects_pushes_out_idle_ones() {
-        let (mut table, now) = (Table::default(), Time(1_000_000));
-        let take =
-            |table: &mut Table, id: u128| table.take(CounterId(Id(id)), &QUOTA, now, 1).is_allowed;
+        let (mut table, now) = (CounterCache::default(), Time(1_000_000));
+        let take = |table: &mut CounterCache, id: u128| {
+            table.take(CounterId(Id(id)), &QUOTA, now, 1).is_allowed
+        };
         assert!(take(&mut table, 0) && take(&mut table, 0));
         assert!(take(&mut table, 1) && take(&mut table, 1));
         for id in 2..2 * KEYS_MAX as u128 {
@@ -146,7 +153,7 @@ mod tests {
 
     #[test]
     fn reports_are_sent_once_and_in_time() {
-        let (mut table, now) = (Table::default(), Time(1_000_000));
+        let (mut table, now) = (CounterCache::default(), Time(1_000_000));
         let id = CounterId(Id(7));
         assert!(table.take(id, &QUOTA, now, 1).is_allowed);
         assert_eq!(table.reports(1, now, 9), []);

@@ -17,7 +17,7 @@ use futures::{FutureExt, StreamExt};
 use tokio::time::timeout;
 
 use super::Limiter;
-use super::rules::Rules;
+use super::rules::ActiveRules;
 
 /// Poll interval for due work.
 const TICK: Duration = Duration::from_millis(50);
@@ -110,8 +110,12 @@ async fn follow_rules(limiter: Limiter) -> Option<()> {
     let RuleList { rules } = RuleList::decode(&bytes).ok()?;
     let known = limiter.0.rules.with(|it| Arc::clone(it));
     if known.is_outdated(&rules) {
-        let changed =
-            Rules::new(&limiter.0.settings, rules, Arc::clone(&known.aliases), &limiter.0.requests);
+        let changed = ActiveRules::new(
+            &limiter.0.settings,
+            rules,
+            Arc::clone(&known.aliases),
+            &limiter.0.requests,
+        );
         tracing::info!(rules = changed.iter().count(), "rate limits changed");
         limiter.0.rules.with(|it| *it = Arc::new(changed));
     }

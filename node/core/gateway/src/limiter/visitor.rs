@@ -10,7 +10,7 @@ use base::limits::network::Network;
 use entity::Id;
 use entity::digest::sha256;
 
-use super::standing::Standings;
+use super::standing::QuotaStatuses;
 use crate::admission::Target;
 use crate::authentication::bearer_text;
 use crate::cookie;
@@ -29,12 +29,12 @@ pub struct Visitor {
     pub(crate) token: Option<Arc<str>>,
     /// The external id of the user for whom it wants to act.
     pub(crate) acts_for: Option<Arc<str>>,
-    pub(super) standings: Standings,
+    pub(super) standings: QuotaStatuses,
 }
 
 /// A request, as far as it is known.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Asked<'a> {
+pub(super) struct LimitedRequest<'a> {
     pub(super) target: Target<'a>,
     pub(super) account: Option<Id>,
 }
@@ -46,7 +46,7 @@ impl Visitor {
         Self {
             token: token.map(Into::into),
             acts_for: named_user(headers),
-            standings: Standings::reported(),
+            standings: QuotaStatuses::reported(),
             ..Self::of_peer(peer)
         }
     }
@@ -59,7 +59,7 @@ impl Visitor {
             is_secure: false,
             token: None,
             acts_for: None,
-            standings: Standings::default(),
+            standings: QuotaStatuses::default(),
         }
     }
 
@@ -82,7 +82,7 @@ impl Visitor {
 
     /// The client of a line of a bulk request. It gets no rate limit headers.
     pub(crate) fn without_headers(&self) -> Self {
-        Self { standings: Standings::default(), ..self.clone() }
+        Self { standings: QuotaStatuses::default(), ..self.clone() }
     }
 
     /// The client with a token that is not in the usual headers.
@@ -96,7 +96,7 @@ impl Visitor {
     }
 }
 
-impl Asked<'_> {
+impl LimitedRequest<'_> {
     /// The counter that a rule has for it; none if it lacks what the rule tells subjects apart by.
     pub(super) fn counter(&self, visitor: &Visitor, rule: &SetLimit) -> Option<CounterId> {
         let mut subject = Vec::with_capacity(192);
@@ -147,7 +147,7 @@ mod tests {
             visitor.identify(token);
             visitor
         };
-        let asked = |path, account: u128, handle| Asked {
+        let asked = |path, account: u128, handle| LimitedRequest {
             target: Target { method: "GET", path, handle },
             account: Some(Id(account)).filter(|it| it.0 > 0),
         };

@@ -1,7 +1,7 @@
 //! Tests of admission control, in virtual time.
 
 use futures::future::{join_all, pending};
-use tasks::Drift;
+use tasks::ClockDrift;
 use tokio::sync::Semaphore;
 use tokio::time::{advance, sleep};
 
@@ -10,7 +10,7 @@ use super::*;
 const LONG: Duration = Duration::from_secs(10);
 
 fn scheduler() -> Arc<Scheduler> {
-    Scheduler::new(NodeContext::new(1, Drift::default()), Arc::default(), 2)
+    Scheduler::new(NodeContext::new(1, ClockDrift::default()), Arc::default(), 2)
 }
 
 /// Sends 600 requests with a gap between them to a node that does 100 a second. Checks the waits of another caller,
@@ -141,7 +141,7 @@ async fn bulk_work_gets_a_small_share_and_never_starves() {
     scheduler.state.with(|it| it.window = 0);
     let turns = (0..90).filter(|_| {
         let (flow, (_, weight, _)) = scheduler.state.with(|it| it.queue.pop(|_| true)).unwrap();
-        drop(Place { scheduler: &scheduler, flow, weight, epoch: None, cost: TICK });
+        drop(SchedulerSlot { scheduler: &scheduler, flow, weight, epoch: None, cost: TICK });
         flow == bulk
     });
     let count = turns.count();

@@ -15,5 +15,5 @@ mod observer;
 mod rates;
 mod status;
 
-pub(crate) use observer::{CHANNEL, Observer};
+pub(crate) use observer::{CHANNEL, StatusPoller};
 pub(crate) use status::ClusterStatus;

@@ -14,9 +14,9 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
 use super::health::health;
-use super::rates::Rates;
+use super::rates::RateTracker;
 use super::status::{ClusterStatus, CopyLine, DataCopies, NodeLine, ShardLine, Totals};
-use crate::overview::{self, Overview};
+use crate::overview::{self, ClusterSnapshot};
 
 /// What the channel is called. It is for operators.
 pub(crate) const CHANNEL: &str = "cluster:status";
@@ -25,27 +25,27 @@ pub(crate) const CHANNEL: &str = "cluster:status";
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// Looks at the cluster again and again, and compares.
-pub(crate) struct Observer {
+pub(crate) struct StatusPoller {
     client: Client,
     figures: Vec<Figures>,
-    rates: Rates<Counted>,
+    rates: RateTracker<CounterKey>,
     /// Since when a shard is not served.
     unserved: BTreeMap<u32, Instant>,
 }
 
 /// What is counted, of a node or a shard.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum Counted {
+enum CounterKey {
     Requests(u32),
     Errors(u32),
     Deliveries(u32),
     Commits(u32),
 }
 
-impl Observer {
+impl StatusPoller {
     /// An observer that has not looked yet.
     pub(crate) fn new(client: Client, figures: Vec<Figures>) -> Self {
-        Self { client, figures, rates: Rates::default(), unserved: BTreeMap::new() }
+        Self { client, figures, rates: RateTracker::default(), unserved: BTreeMap::new() }
     }
 
     /// The status, again and again.
@@ -59,7 +59,7 @@ impl Observer {
 
     /// Looks once, which takes a second at most. Rates are known from the second time on.
     async fn look(&mut self) -> Value {
-        let overview = Overview::take(&self.client).await;
+        let overview = ClusterSnapshot::take(&self.client).await;
         let now = Instant::now();
         let nodes = overview.nodes().into_iter().map(|it| self.node(&overview, it, now));
         let nodes: Vec<_> = nodes.collect();
@@ -80,21 +80,27 @@ impl Observer {
         serde_json::to_value(status).expect("it is plain data")
     }
 
-    fn node(&mut self, overview: &Overview, status: NodeStatus, now: Instant) -> NodeLine {
+    fn node(&mut self, overview: &ClusterSnapshot, status: NodeStatus, now: Instant) -> NodeLine {
         let Some(traffic) = overview.report(status.node).map(|it| &it.traffic) else {
             return NodeLine::silent(status);
         };
-        let mut rate = |of: fn(u32) -> Counted, count| self.rates.look(of(status.node), now, count);
+        let mut rate =
+            |of: fn(u32) -> CounterKey, count| self.rates.look(of(status.node), now, count);
         NodeLine {
-            requests: rate(Counted::Requests, traffic.requests),
-            errors: rate(Counted::Errors, traffic.errors),
-            deliveries: rate(Counted::Deliveries, traffic.deliveries),
+            requests: rate(CounterKey::Requests, traffic.requests),
+            errors: rate(CounterKey::Errors, traffic.errors),
+            deliveries: rate(CounterKey::Deliveries, traffic.deliveries),
             sockets: traffic.sockets,
             status,
         }
     }
 
-    fn shard(&mut self, overview: &Overview, status: ShardStatus, now: Instant) -> ShardLine {
+    fn shard(
+        &mut self,
+        overview: &ClusterSnapshot,
+        status: ShardStatus,
+        now: Instant,
+    ) -> ShardLine {
         let ShardStatus { shard, is_serving, leader, led, copies, .. } = status;
         let applied = |it: &CopyStatus| Some(it.copy.as_ref()?.applied);
         let of_leader = copies.iter().filter(|it| Some(it.node) == leader).find_map(applied);
@@ -113,7 +119,7 @@ impl Observer {
             activation: led.as_ref().map(|it| it.activation),
             commits: led
                 .as_ref()
-                .and_then(|it| self.rates.look(Counted::Commits(shard), now, it.records)),
+                .and_then(|it| self.rates.look(CounterKey::Commits(shard), now, it.records)),
             queued: led.as_ref().map_or(0, |it| it.queued),
             quarantined: led.as_ref().map_or(0, |it| it.quarantined),
             dead_letters: led.as_ref().map_or(0, |it| it.dead_letters),
@@ -122,7 +128,7 @@ impl Observer {
     }
 }
 
-fn line(overview: &Overview, status: &CopyStatus, head: u64) -> CopyLine {
+fn line(overview: &ClusterSnapshot, status: &CopyStatus, head: u64) -> CopyLine {
     let CopyStatus { node, copy } = status;
     let trouble = match copy {
         // Of a node that does not answer that is all there is to say.

@@ -7,17 +7,17 @@ use tokio::time::Instant;
 
 /// The counters at the last look, by their names.
 #[derive(Debug)]
-pub(super) struct Rates<K> {
+pub(super) struct RateTracker<K> {
     before: BTreeMap<K, (Instant, u64)>,
 }
 
-impl<K> Default for Rates<K> {
+impl<K> Default for RateTracker<K> {
     fn default() -> Self {
         Self { before: BTreeMap::new() }
     }
 }
 
-impl<K: Ord> Rates<K> {
+impl<K: Ord> RateTracker<K> {
     /// By how much it has grown per second since the last look. None: this is the first one, or it was
     /// counted from 0 again.
     pub(super) fn look(&mut self, what: K, now: Instant, count: u64) -> Option<f64> {
@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn rates_are_per_second_and_never_below_0() {
-        let (mut rates, begun) = (Rates::default(), Instant::now());
+        let (mut rates, begun) = (RateTracker::default(), Instant::now());
         let at = |ms| begun + Duration::from_millis(ms);
         let cases = [
             (0, 100, None),

@@ -1,7 +1,7 @@
 //! Finds the entity of a request, if its key may use that kind.
 
 use entity::limits::ENTITY_KEY_BYTES_MAX;
-use entity::registry::{Family, Registry};
+use entity::registry::{KindDescriptor, Registry};
 use entity::{Address, Inspection, Permission, Problem, ProblemClass};
 use gateway::action::Invocation;
 use gateway::admission::Pass;
@@ -21,7 +21,7 @@ pub(super) fn locate<'a>(
     invocation: &Invocation,
     permission: Permission,
     key: &str,
-) -> Result<(&'a Family, Address), Problem> {
+) -> Result<(&'a KindDescriptor, Address), Problem> {
     let name = &*percent_encoding::percent_decode_str(&invocation.parameter).decode_utf8_lossy();
     let Some(family) = registry.kinds().find(|it| it.name == name) else {
         let known = registry.kinds().filter(|it| it.inspection.shows_values());
@@ -38,7 +38,11 @@ pub(super) fn locate<'a>(
 }
 
 /// Checks that the key of a request has a permission for a kind.
-pub(super) fn check(pass: &Pass, permission: Permission, family: &Family) -> Result<(), Problem> {
+pub(super) fn check(
+    pass: &Pass,
+    permission: Permission,
+    family: &KindDescriptor,
+) -> Result<(), Problem> {
     let needed = match family.inspection {
         Inspection::Scoped => permission,
         Inspection::Restricted | Inspection::Hidden => Permission::ALL,
@@ -48,7 +52,7 @@ pub(super) fn check(pass: &Pass, permission: Permission, family: &Family) -> Res
     if is_admitted { Ok(()) } else { Err(scope_missing(&needed)) }
 }
 
-pub(super) fn hidden(family: &Family) -> Problem {
+pub(super) fn hidden(family: &KindDescriptor) -> Problem {
     KIND_HIDDEN.because(format!(
         "The kind {} is hidden from operators. Use the routes of its service.",
         family.name

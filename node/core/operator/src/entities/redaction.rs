@@ -1,11 +1,11 @@
 //! Keeps credentials out of views and replies, beyond those that [`entity::inspection`] knows by type or name.
 
 use entity::inspection::HIDDEN;
-use entity::registry::Family;
+use entity::registry::KindDescriptor;
 use serde_json::{Map, Value};
 
 /// Whether the commands, replies and refusals of a kind are shown. They carry the credentials of its tables unmarked.
-pub(super) fn shows_messages(family: &Family) -> bool {
+pub(super) fn shows_messages(family: &KindDescriptor) -> bool {
     family.inspection.shows_values() && !family.has_credentials()
 }
 

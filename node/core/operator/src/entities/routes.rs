@@ -3,7 +3,7 @@
 use axum::response::Response;
 use entity::Method::Post;
 use entity::permission::narrowed;
-use entity::registry::{Entry, Family};
+use entity::registry::{Entry, KindDescriptor};
 use entity::route::Access;
 use entity::{Inspection, Permission};
 use gateway::action::Action;
@@ -84,7 +84,7 @@ fn names_kind(scope: &str, system: &str) -> bool {
     narrowed(scope, system).is_some_and(|(kind, is_read_only)| !kind.is_empty() && !is_read_only)
 }
 
-fn describe(family: &Family) -> EntityKind {
+fn describe(family: &KindDescriptor) -> EntityKind {
     let names = |entries: &[Entry]| entries.iter().map(|it| it.name).collect();
     EntityKind {
         name: family.name,

@@ -8,7 +8,7 @@ use cluster::slots::ShardId;
 use data_encoding::BASE64URL_NOPAD;
 use entity::inspection::{HIDDEN, names_credential, redacted};
 use entity::operation::{ASKED_MAX, Request};
-use entity::registry::{Family, Registry};
+use entity::registry::{KindDescriptor, Registry};
 use entity::{Address, Data, Id, Operating, Problem, ProblemClass, Release, Stop, Time};
 use gateway::action::Invocation;
 use gateway::admission::Pass;
@@ -94,10 +94,10 @@ struct EntityDeadLetter {
 }
 
 /// Shows the values of one entity to one caller.
-struct Viewer<'a> {
+struct EntityRenderer<'a> {
     registry: &'a Registry,
     pass: &'a Pass,
-    family: &'a Family,
+    family: &'a KindDescriptor,
     entity: &'a Address,
 }
 
@@ -110,7 +110,7 @@ pub(super) async fn view(
     let registry = invocation.request.gateway.client.node().registry().clone();
     let (family, entity) = locate(&registry, &invocation, INSPECT, &wanted.key)?;
     let pass = &invocation.pass;
-    let viewer = Viewer { registry: &registry, pass, family, entity: &entity };
+    let viewer = EntityRenderer { registry: &registry, pass, family, entity: &entity };
     let body = ReadEntity { table: viewer.page_start(&wanted)? }.encoded(Release::NEWEST);
     let request = Request { to: entity.clone(), tag: ReadEntity::TAG, body };
 
@@ -177,7 +177,7 @@ fn search_dead_letters(cx: &mut Operating<'_>, entity: &Address) -> Result<(Lett
     Ok((letters, are_all))
 }
 
-impl Viewer<'_> {
+impl EntityRenderer<'_> {
     /// The tag of the wanted table, and the key at which its page begins.
     fn page_start(&self, wanted: &InspectEntity) -> Result<Option<(u8, Vec<u8>)>, Problem> {
         let invalid = || {
@@ -271,7 +271,7 @@ impl Viewer<'_> {
     }
 
     /// A kind, if the caller may see its values.
-    fn visible(&self, kind: u16) -> Option<&Family> {
+    fn visible(&self, kind: u16) -> Option<&KindDescriptor> {
         self.registry
             .kind(kind)
             .filter(|it| it.inspection.shows_values() && check(self.pass, INSPECT, it).is_ok())

@@ -31,7 +31,7 @@ const SHOWN_BYTES: usize = 600;
 
 /// A node to be kept running.
 #[derive(Clone, Debug)]
-pub(super) struct Spec {
+pub(super) struct ChildSpec {
     pub(super) name: String,
     /// Found once: after a new build the system no longer knows the path of this process.
     pub(super) executable: PathBuf,
@@ -47,7 +47,7 @@ pub(super) struct Spec {
 
 /// What became of a node.
 #[derive(Debug)]
-pub(super) enum Event {
+pub(super) enum ChildEvent {
     /// It serves clients.
     Serves { name: String, pid: u32, address: String },
     /// It has ended, and is started again soon.
@@ -58,9 +58,9 @@ pub(super) enum Event {
 
 /// Keeps a node running until `stop` says so.
 pub(super) async fn keep(
-    spec: Spec,
+    spec: ChildSpec,
     mut lag: NodeLag,
-    events: mpsc::Sender<Event>,
+    events: mpsc::Sender<ChildEvent>,
     mut stop: watch::Receiver<bool>,
 ) -> io::Result<()> {
     let name = || spec.name.clone();
@@ -77,7 +77,7 @@ pub(super) async fn keep(
             () = stop_requested(&mut stop) => return end(child).await,
         };
         let how = if let Some(address) = served {
-            check_sent(events.send(Event::Serves { name: name(), pid, address }).await)?;
+            check_sent(events.send(ChildEvent::Serves { name: name(), pid, address }).await)?;
             tokio::select! {
                 status = child.wait() => status?,
                 // It ends only with an error, when the node has ended: the first branch reports that.
@@ -88,13 +88,13 @@ pub(super) async fn keep(
             let status = child.wait().await?;
             // After a new fault of a handler, the next start quarantines its entity.
             if stored_faults(&spec.data).iter().all(|it| known_faults.contains(it)) {
-                let event = Event::Failed { name: name(), said: last_said(&spec.log) };
+                let event = ChildEvent::Failed { name: name(), said: last_said(&spec.log) };
                 return check_sent(events.send(event).await);
             }
             status
         };
         drop(leash);
-        check_sent(events.send(Event::Ended { name: name(), how: how.to_string() }).await)?;
+        check_sent(events.send(ChildEvent::Ended { name: name(), how: how.to_string() }).await)?;
         tokio::select! {
             () = sleep(RESTART_PAUSE) => {}
             () = stop_requested(&mut stop) => return Ok(()),
@@ -143,11 +143,11 @@ async fn stop_requested(stop: &mut watch::Receiver<bool>) {
 }
 
 /// Converts a failed send of an event, whose receiver is gone, into an I/O error.
-fn check_sent(sent: Result<(), mpsc::error::SendError<Event>>) -> io::Result<()> {
+fn check_sent(sent: Result<(), mpsc::error::SendError<ChildEvent>>) -> io::Result<()> {
     sent.map_err(io::Error::other)
 }
 
-fn start(spec: &Spec, lag: Duration) -> io::Result<(Child, Split<BufReader<ChildStdout>>)> {
+fn start(spec: &ChildSpec, lag: Duration) -> io::Result<(Child, Split<BufReader<ChildStdout>>)> {
     let log = File::options().create(true).append(true).open(&spec.log)?;
     let mut child = Command::new(&spec.executable)
         .args(&spec.arguments)

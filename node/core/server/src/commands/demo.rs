@@ -8,7 +8,7 @@ use futures::future::LocalBoxFuture;
 use gateway::plugin::DevCluster;
 
 use super::CommandError;
-use super::lag::Lag;
+use super::lag::ClockLag;
 
 /// The sample data of an application.
 #[derive(Clone, Copy, Debug)]
@@ -38,5 +38,5 @@ pub struct DemoTarget<'a> {
     /// The data folder of its nodes.
     pub data: &'a Path,
     /// Its clocks.
-    pub lag: &'a Lag,
+    pub lag: &'a ClockLag,
 }

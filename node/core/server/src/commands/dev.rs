@@ -15,13 +15,13 @@ use gateway::plugin::DevCluster;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use super::children::{Event, RESTART_PAUSE, Spec, keep};
+use super::children::{ChildEvent, ChildSpec, RESTART_PAUSE, keep};
 use super::demo::{Demo, DemoTarget};
 use super::error::CommandError;
-use super::lag::Lag;
-use super::places::Places;
+use super::lag::ClockLag;
+use super::places::DevAddresses;
 use super::process::{check, stop_signal};
-use super::tls::Files;
+use super::tls::DevCertificateFiles;
 use crate::program::Program;
 
 /// Starts a local development cluster: each node is a process of its own that can be killed.
@@ -66,9 +66,9 @@ const LOCAL_ORIGINS: &str = "http://localhost:*,http://127.0.0.1:*,http://[::1]:
 
 /// What the greeting tells besides the nodes.
 #[derive(Clone, Copy)]
-struct Facts<'a> {
+struct BannerInfo<'a> {
     token: &'a str,
-    tls: &'a Files,
+    tls: &'a DevCertificateFiles,
     hints: &'a [(&'static str, String)],
 }
 
@@ -83,7 +83,7 @@ impl Dev {
         let config = self.config(&program)?;
         check(&config, &mut program)?;
         let nodes = usize::from(self.nodes);
-        let places = Places::of(&self.data, nodes)?;
+        let places = DevAddresses::of(&self.data, nodes)?;
         if places.nodes.len() > nodes {
             return Err(CommandError::FewerNodes { nodes: places.nodes.len() });
         }
@@ -92,10 +92,10 @@ impl Dev {
         let (stop, stopped) = watch::channel(false);
         let (events, mut happens) = mpsc::channel(16);
         let mut running = JoinSet::new();
-        let tls = Files::made(&self.data, &config)?;
+        let tls = DevCertificateFiles::made(&self.data, &config)?;
         // A cluster that has run before cannot go back in time: its demo is dated now.
         let new_demo = demo.filter(|_| !self.data.join("n1").exists());
-        let mut lag = Lag::new(new_demo.map_or(Duration::ZERO, |it| (it.age)()));
+        let mut lag = ClockLag::new(new_demo.map_or(Duration::ZERO, |it| (it.age)()));
         let cluster = self.prepare(&config, &program, demo)?;
         let mut specs = self.specs(&cluster, &places, &tls)?;
         // All nodes run the same program, so there is no rolling upgrade to wait for.
@@ -115,7 +115,7 @@ impl Dev {
             }
             None => Ok(()),
         };
-        let facts = Facts { token, tls: &tls, hints: &cluster.hints };
+        let facts = BannerInfo { token, tls: &tls, hints: &cluster.hints };
         let ended = tokio::select! {
             ended = self.watch(&mut happens, facts, on_ready) => ended,
             () = stopping => Ok(()),
@@ -174,9 +174,9 @@ impl Dev {
     fn specs(
         &self,
         cluster: &DevCluster<'_>,
-        places: &Places,
-        tls: &Files,
-    ) -> io::Result<Vec<Spec>> {
+        places: &DevAddresses,
+        tls: &DevCertificateFiles,
+    ) -> io::Result<Vec<ChildSpec>> {
         let (config, executable) = (cluster.config, std::env::current_exe()?);
         let spec = |(at, place): (u16, &SocketAddr)| {
             let name = format!("n{}", at + 1);
@@ -206,7 +206,7 @@ impl Dev {
             let log = self.data.join(format!("{name}.log"));
             let variables = cluster.variables[usize::from(at)].clone();
             let data = self.data.join(&name);
-            Spec { name, executable: executable.clone(), arguments, variables, data, log }
+            ChildSpec { name, executable: executable.clone(), arguments, variables, data, log }
         };
         Ok((0..).zip(&places.nodes).map(spec).collect())
     }
@@ -214,15 +214,17 @@ impl Dev {
     /// Reports the events of the nodes, until one of them does not start.
     async fn watch(
         &self,
-        happens: &mut mpsc::Receiver<Event>,
-        facts: Facts<'_>,
+        happens: &mut mpsc::Receiver<ChildEvent>,
+        facts: BannerInfo<'_>,
         on_ready: impl AsyncFn(&str) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
         let mut first = BTreeMap::new();
         while let Some(event) = happens.recv().await {
             let mut to = io::stdout().lock();
             match event {
-                Event::Serves { name, pid, address } if first.len() < usize::from(self.nodes) => {
+                ChildEvent::Serves { name, pid, address }
+                    if first.len() < usize::from(self.nodes) =>
+                {
                     first.insert(name, (pid, address));
                     if first.len() == usize::from(self.nodes) {
                         self.greet(&mut to, &first, facts)?;
@@ -231,15 +233,17 @@ impl Dev {
                         continue;
                     }
                 }
-                Event::Serves { name, pid, address } => {
+                ChildEvent::Serves { name, pid, address } => {
                     writeln!(to, "{name} is back as process {pid}: {address}")?;
                 }
-                Event::Ended { name, how } => writeln!(
+                ChildEvent::Ended { name, how } => writeln!(
                     to,
                     "{name} has ended ({how}); it is started again in {} seconds",
                     RESTART_PAUSE.as_secs()
                 )?,
-                Event::Failed { name, said } => return Err(CommandError::Child { name, said }),
+                ChildEvent::Failed { name, said } => {
+                    return Err(CommandError::Child { name, said });
+                }
             }
             to.flush()?;
         }
@@ -250,7 +254,7 @@ impl Dev {
         &self,
         to: &mut impl Write,
         nodes: &BTreeMap<String, (u32, String)>,
-        Facts { token, tls, hints }: Facts<'_>,
+        BannerInfo { token, tls, hints }: BannerInfo<'_>,
     ) -> io::Result<()> {
         let Some((pid, address)) = nodes.values().next() else { return Ok(()) };
         writeln!(to, "{} serves {address}", config::program::name())?;

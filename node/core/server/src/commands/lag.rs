@@ -38,7 +38,7 @@ pub(super) fn apply(lag: Duration) {
 
 /// The lag of all nodes.
 #[derive(Debug)]
-pub struct Lag {
+pub struct ClockLag {
     wanted: watch::Sender<Duration>,
     applied: Vec<watch::Receiver<Duration>>,
 }
@@ -50,7 +50,7 @@ pub(super) struct NodeLag {
     pub(super) applied: watch::Sender<Duration>,
 }
 
-impl Lag {
+impl ClockLag {
     pub(super) fn new(lag: Duration) -> Self {
         Self { wanted: watch::Sender::new(lag), applied: Vec::new() }
     }

@@ -17,20 +17,20 @@ use tracing_subscriber::{Layer, Registry};
 
 use super::error::CommandError;
 use super::log_filter::filter;
-use super::output::{LAST_FLUSH_MAX, Output};
+use super::output::{LAST_FLUSH_MAX, QueuedOutput};
 
 /// Longest wait for an error to be written: the process may be about to abort.
 const ERROR_FLUSH_MAX: Duration = Duration::from_millis(250);
 
 /// The outputs of a node. They are flushed when it is dropped.
-pub(super) struct Outputs {
-    pub(super) stdout: Output,
-    stderr: Output,
+pub(super) struct LogOutputs {
+    pub(super) stdout: QueuedOutput,
+    stderr: QueuedOutput,
     /// The metric of the lines that either has dropped.
     pub(super) dropped: IntCounter,
 }
 
-impl Drop for Outputs {
+impl Drop for LogOutputs {
     fn drop(&mut self) {
         self.stdout.flush(LAST_FLUSH_MAX);
         self.stderr.flush(LAST_FLUSH_MAX);
@@ -43,31 +43,31 @@ pub(super) fn log(
     config: &Config,
     node: &str,
     mut layers: Vec<LogLayer>,
-) -> Result<Outputs, CommandError> {
+) -> Result<LogOutputs, CommandError> {
     let help = "Lines of the log that were dropped because their reader was stuck or gone.";
     let dropped = IntCounter::new("roost_log_lines_dropped_total", help).expect("a sound name");
-    let stdout = Output::start("stdout", io::stdout(), dropped.clone())?;
-    let stderr = Output::start("stderr", io::stderr(), dropped.clone())?;
+    let stdout = QueuedOutput::start("stdout", io::stdout(), dropped.clone())?;
+    let stderr = QueuedOutput::start("stderr", io::stderr(), dropped.clone())?;
     log_panics(stderr.clone());
     let lines = layer::<Registry>().with_ansi(false).with_writer(stderr.clone());
     layers.push(match config.log_format {
         LogFormat::Text => {
             let start = format!("{node} ");
-            lines.event_format(Named { start, replaces: "", inner: format() }).boxed()
+            lines.event_format(NodeNamePrefix { start, replaces: "", inner: format() }).boxed()
         }
         LogFormat::Json => {
             let inner = format().json().flatten_event(true);
             let start = format!("{{\"node\":{},", serde_json::Value::from(node));
-            let named = Named { start, replaces: "{", inner };
+            let named = NodeNamePrefix { start, replaces: "{", inner };
             lines.fmt_fields(JsonFields::new()).event_format(named).boxed()
         }
     });
     Registry::default().with(layers).with(filter(config)?).init();
-    Ok(Outputs { stdout, stderr, dropped })
+    Ok(LogOutputs { stdout, stderr, dropped })
 }
 
 /// Replaces the standard hook, which writes on the thread that panics.
-fn log_panics(stderr: Output) {
+fn log_panics(stderr: QueuedOutput) {
     panic::set_hook(Box::new(move |panic| {
         let (thread, backtrace) = (thread::current(), Backtrace::capture());
         stderr.push(format!("thread '{}' {panic}\n", thread.name().unwrap_or("<unnamed>")));
@@ -80,11 +80,11 @@ fn log_panics(stderr: Output) {
 
 /// Writer of one event, which comes in one piece.
 pub(super) struct EventWriter<'a> {
-    output: &'a Output,
+    output: &'a QueuedOutput,
     is_error: bool,
 }
 
-impl<'a> MakeWriter<'a> for Output {
+impl<'a> MakeWriter<'a> for QueuedOutput {
     type Writer = EventWriter<'a>;
 
     fn make_writer(&'a self) -> EventWriter<'a> {
@@ -111,7 +111,7 @@ impl io::Write for EventWriter<'_> {
 }
 
 /// Lines that begin with the name of the node.
-struct Named<F> {
+struct NodeNamePrefix<F> {
     /// How each begins.
     start: String,
     /// What it says instead of.
@@ -119,7 +119,7 @@ struct Named<F> {
     inner: F,
 }
 
-impl<F, S, N> FormatEvent<S, N> for Named<F>
+impl<F, S, N> FormatEvent<S, N> for NodeNamePrefix<F>
 where
     F: FormatEvent<S, N>,
     S: Subscriber + for<'a> LookupSpan<'a>,

@@ -9,7 +9,7 @@ use std::thread::Builder;
 use std::time::Duration;
 
 use backup::RestoreRequest;
-use boot::open_files::Files;
+use boot::open_files::OpenFileBudget;
 use boot::secret::Secret;
 use boot::world;
 use clap::Args;
@@ -23,11 +23,11 @@ use tokio::task::spawn_blocking;
 
 use super::error::CommandError;
 use super::lag::{self, APPLIED, hold_writes};
-use super::log::{Outputs, log};
-use super::output::Output;
+use super::log::{LogOutputs, log};
+use super::output::QueuedOutput;
 use super::process::{check, ignore_hangups, resolve_memory_budget, stop_signal};
-use super::progress::Progress;
-use crate::launch::{self, Begin, Serving};
+use super::progress::RecoveryProgressBar;
+use crate::launch::{self, ServingNode, StartMode};
 use crate::program::Program;
 use gateway::Server;
 use operator::waiting;
@@ -135,7 +135,7 @@ impl Node {
         let outputs = log(&config, &launch::name(&config)?, layers)?;
         resolve_memory_budget(&mut config);
         world::raise_files();
-        let Files { connections, .. } = Files::share(world::files_max());
+        let OpenFileBudget { connections, .. } = OpenFileBudget::share(world::files_max());
         if config.memory_shares().connections_max > connections {
             tracing::info!(connections, "connections_max lowered to fit the limit on open files");
             config.connections_max = Some(connections);
@@ -172,7 +172,7 @@ impl Node {
             config,
             secret,
             program,
-            Start { restore, finalize: self.finalize, lag },
+            NodeStartOptions { restore, finalize: self.finalize, lag },
             outputs,
             stop,
         )
@@ -231,7 +231,7 @@ async fn leash(node: &Node, lag: watch::Sender<Duration>) -> io::Result<()> {
 }
 
 /// The parts of the command line that concern only this start.
-struct Start {
+struct NodeStartOptions {
     restore: Option<RestoreRequest>,
     finalize: Option<u16>,
     lag: watch::Receiver<Duration>,
@@ -242,8 +242,8 @@ async fn serve(
     config: Config,
     secret: Secret,
     program: Program,
-    Start { restore, finalize, lag }: Start,
-    outputs: Outputs,
+    NodeStartOptions { restore, finalize, lag }: NodeStartOptions,
+    outputs: LogOutputs,
     stop: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
     // Before anything else is done: another process may have the port already.
@@ -255,15 +255,15 @@ async fn serve(
     let config = Arc::new(config);
     let launched = Arc::clone(&config);
     let starting = spawn_blocking(move || {
-        let progress = Progress::default();
+        let progress = RecoveryProgressBar::default();
         let waits = |what: &str| {
             if !progress.show(what) {
                 progress.suspend(|| tracing::warn!(what, "not serving yet"));
             }
             why.send_replace(what.to_owned());
         };
-        let begin = Begin { restore: restore.as_ref(), waits: &waits };
-        Serving::start(&launched, &secret, program, begin)
+        let begin = StartMode { restore: restore.as_ref(), waits: &waits };
+        ServingNode::start(&launched, &secret, program, begin)
     });
     let serving = tokio::select! {
         started = starting => started.map_err(io::Error::other)??,
@@ -293,7 +293,7 @@ async fn serve(
     ended.map_err(CommandError::Finalize)
 }
 
-fn greet(to: &Output, config: &Config, serving: &Serving, address: SocketAddr) {
+fn greet(to: &QueuedOutput, config: &Config, serving: &ServingNode, address: SocketAddr) {
     let (cluster, number) = (&config.cluster, serving.number().0);
     let scheme = if config.tls_cert_file.as_os_str().is_empty() { "http" } else { "https" };
     let name = config::program::name();

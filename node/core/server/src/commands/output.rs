@@ -19,20 +19,20 @@ pub(super) const LAST_FLUSH_MAX: Duration = Duration::from_secs(2);
 
 /// A bounded queue of lines in front of a writer that may block. Clones share the queue.
 #[derive(Clone, Debug)]
-pub(super) struct Output {
-    queue: SyncSender<Entry>,
+pub(super) struct QueuedOutput {
+    queue: SyncSender<OutputMessage>,
     dropped: IntCounter,
     /// Set when a flush times out, and cleared when the queue is empty.
     is_stalled: Arc<AtomicBool>,
 }
 
-enum Entry {
+enum OutputMessage {
     Line(Vec<u8>),
     /// Answered once all earlier lines are written.
     Flush(SyncSender<()>),
 }
 
-impl Output {
+impl QueuedOutput {
     /// Starts the thread that writes. Lines that do not reach `writer` are counted in `dropped`.
     pub(super) fn start(
         name: &'static str,
@@ -49,7 +49,7 @@ impl Output {
 
     /// Queues a line with its line break. It never waits.
     pub(super) fn push(&self, line: impl Into<Vec<u8>>) {
-        if self.queue.try_send(Entry::Line(line.into())).is_err() {
+        if self.queue.try_send(OutputMessage::Line(line.into())).is_err() {
             self.dropped.inc();
         }
     }
@@ -58,7 +58,7 @@ impl Output {
     pub(super) fn flush(&self, timeout: Duration) {
         let (written, waiting) = sync_channel(1);
         if !self.is_stalled.load(Ordering::Relaxed)
-            && self.queue.try_send(Entry::Flush(written)).is_ok()
+            && self.queue.try_send(OutputMessage::Flush(written)).is_ok()
             && waiting.recv_timeout(timeout).is_err()
         {
             self.is_stalled.store(true, Ordering::Relaxed);
@@ -67,7 +67,7 @@ impl Output {
 }
 
 fn write_entries(
-    entries: &Receiver<Entry>,
+    entries: &Receiver<OutputMessage>,
     mut writer: impl Write,
     dropped: &IntCounter,
     is_stalled: &AtomicBool,
@@ -80,13 +80,13 @@ fn write_entries(
     };
     while let Ok(entry) = next() {
         match entry {
-            Entry::Line(line) => {
+            OutputMessage::Line(line) => {
                 if writer.write_all(&line).and_then(|()| writer.flush()).is_err() {
                     dropped.inc();
                 }
             }
             // The receiver is gone if its flush has timed out.
-            Entry::Flush(written) => written.send(()).unwrap_or_default(),
+            OutputMessage::Flush(written) => written.send(()).unwrap_or_default(),
         }
     }
 }
@@ -101,7 +101,7 @@ mod tests {
     fn a_stuck_reader_costs_lines_and_holds_up_nobody() {
         let (reader, writer) = io::pipe().unwrap();
         let dropped = IntCounter::new("dropped", "Dropped lines.").unwrap();
-        let output = Output::start("test", writer, dropped.clone()).unwrap();
+        let output = QueuedOutput::start("test", writer, dropped.clone()).unwrap();
         let line = |number: usize| format!("{number:0100}\n");
         (0..1_000).for_each(|number| output.push(line(number)));
         output.flush(Duration::from_millis(1));

@@ -1,9 +1,8 @@
 //! Addresses of the nodes of `roost dev`: the same at every start, for the nodes remember them.
 
-use std::fs;
-use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::Path;
+use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
@@ -12,12 +11,12 @@ const FILE: &str = "places.json";
 
 /// Where each node is found by the others.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(super) struct Places {
+pub(super) struct DevAddresses {
     /// By the place of the node among them.
     pub(super) nodes: Vec<SocketAddr>,
 }
 
-impl Places {
+impl DevAddresses {
     /// Reads where the nodes of a folder are found, and finds places for new ones, until there are so
     /// many.
     pub(super) fn of(folder: &Path, nodes: usize) -> io::Result<Self> {

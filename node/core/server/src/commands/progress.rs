@@ -3,9 +3,9 @@
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 /// A bar on standard error. It is drawn from the first step on, and removed when it is dropped.
-pub(super) struct Progress(ProgressBar);
+pub(super) struct RecoveryProgressBar(ProgressBar);
 
-impl Default for Progress {
+impl Default for RecoveryProgressBar {
     fn default() -> Self {
         let style = ProgressStyle::with_template("{msg} {wide_bar} {elapsed}");
         let bar = ProgressBar::no_length().with_style(style.expect("the template is right"));
@@ -13,7 +13,7 @@ impl Default for Progress {
     }
 }
 
-impl Progress {
+impl RecoveryProgressBar {
     /// Draws a text that ends like `3 of 8`. Returns false for other texts, and without a terminal.
     pub(super) fn show(&self, what: &str) -> bool {
         let Some((done, total)) = counts(what).filter(|_| !self.0.is_hidden()) else {

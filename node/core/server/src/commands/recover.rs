@@ -7,8 +7,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use backup::recover::{Losses, Sources, Survey, SurveyReport};
-use boot::assembly::Stamp;
+use backup::recover::{LossPolicy, RecoverySources, RecoverySurvey, SurveyReport};
+use boot::assembly::DataDirIdentity;
 use boot::secret::Secret;
 use boot::{sealing_keys, world};
 use clap::{Args, Command, FromArgMatches};
@@ -20,7 +20,7 @@ use fdb::Fdb;
 use tokio::time::Instant;
 
 use super::node::Node;
-use super::progress::Progress;
+use super::progress::RecoveryProgressBar;
 use crate::program::Program;
 use crate::{defaults, launch, ledger};
 
@@ -74,7 +74,7 @@ impl Recover {
         let node = self.node();
         let config = program.load(self.config.as_deref())?;
         world::raise_files();
-        let mut sources = Sources::open(&self.folders).map_err(refusal)?;
+        let mut sources = RecoverySources::open(&self.folders).map_err(refusal)?;
         if let Some(folder) = self.to.as_ref().map(Path::new).filter(|it| it.is_absolute()) {
             sources.check_outside(folder).map_err(refusal)?;
         }
@@ -104,8 +104,12 @@ impl Recover {
         Some(Node::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
     }
 
-    async fn back_up(&self, config: &Config, sources: &Sources) -> Result<(), Box<dyn Error>> {
-        let (bar, shown_at) = (Progress::default(), Cell::new(Instant::now()));
+    async fn back_up(
+        &self,
+        config: &Config,
+        sources: &RecoverySources,
+    ) -> Result<(), Box<dyn Error>> {
+        let (bar, shown_at) = (RecoveryProgressBar::default(), Cell::new(Instant::now()));
         // A closed output is no reason to end a recovery.
         let say = |text: &str| drop(bar.suspend(|| writeln!(io::stderr(), "{text}")));
         let progress = |what: &str| {
@@ -114,7 +118,7 @@ impl Recover {
                 say(what);
             }
         };
-        let mut survey = Survey::take(sources, config, &progress).await.map_err(refusal)?;
+        let mut survey = RecoverySurvey::take(sources, config, &progress).await.map_err(refusal)?;
         let report = &survey.report;
         let text = if self.json { serde_json::to_string(report)? } else { describe(report) };
         bar.suspend(|| writeln!(io::stdout(), "{text}")).ok();
@@ -125,7 +129,7 @@ impl Recover {
 
         let file = Some(&config.secret_file).filter(|it| it.is_file());
         let secret = file.map(|it| Secret::read(it)).transpose()?;
-        let losses = if self.accept_loss { Losses::Accepted } else { Losses::Refused };
+        let losses = if self.accept_loss { LossPolicy::Accepted } else { LossPolicy::Refused };
         let known: BTreeSet<_> = survey.report.missing_blobs.iter().cloned().collect();
         let written = survey.write(target, secret.as_ref(), losses).await;
         let missing = &survey.report.missing_blobs;
@@ -147,7 +151,7 @@ impl Recover {
 }
 
 /// Refuses settings of the new cluster before the work, rather than after it.
-fn check_new(new: &Config, sources: &Sources) -> Result<(), String> {
+fn check_new(new: &Config, sources: &RecoverySources) -> Result<(), String> {
     if new.cluster == sources.cluster {
         return Err(format!(
             "restore_name_in_use: The old cluster is called {} too. Set another `cluster` for the new one, so that \
@@ -157,7 +161,10 @@ fn check_new(new: &Config, sources: &Sources) -> Result<(), String> {
     }
     sources.check_outside(&new.data).map_err(refusal)?;
     // It would go on with the backup of an earlier attempt, whatever this one finds.
-    if Stamp::load(&new.data).map_err(|it| it.to_string())?.is_some_and(|it| it.number.is_some()) {
+    if DataDirIdentity::load(&new.data)
+        .map_err(|it| it.to_string())?
+        .is_some_and(|it| it.number.is_some())
+    {
         return Err(format!(
             "restore_cluster_exists: {} has a cluster already. If an earlier recovery has begun it, `roost node \
              --restore` with that target goes on. To begin again, name an empty folder. See docs/disasters.md.",
@@ -170,12 +177,15 @@ fn check_new(new: &Config, sources: &Sources) -> Result<(), String> {
 /// Gives the new node the former sealing keys of the old ones. No backup has them, and rows may still need them.
 fn inherit_keys(folders: &[PathBuf], new: &Config) -> Result<(), Box<dyn Error>> {
     let keys: Vec<_> = folders.iter().flat_map(|it| sealing_keys::salvage(it).lines).collect();
-    Stamp::check(&new.data, &new.cluster, &launch::name(new)?, world::disk())?;
+    DataDirIdentity::check(&new.data, &new.cluster, &launch::name(new)?, world::disk())?;
     Ok(boot::file::replace(&new.data.join(sealing_keys::FILE), &keys.join(&b'\n'))?)
 }
 
 /// Opens `FoundationDB` for reading, if the rows of the cluster are there.
-async fn open_ledger(config: &Config, sources: &Sources) -> Result<Option<Fdb>, Box<dyn Error>> {
+async fn open_ledger(
+    config: &Config,
+    sources: &RecoverySources,
+) -> Result<Option<Fdb>, Box<dyn Error>> {
     match (sources.ledger_id(), ledger::database(config)?) {
         (None, None) => Ok(None),
         (Some(id), Some(database)) => {

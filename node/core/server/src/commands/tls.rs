@@ -10,12 +10,12 @@ use config::Config;
 use rcgen::generate_simple_self_signed;
 
 /// Where certificate and key are.
-pub(super) struct Files {
+pub(super) struct DevCertificateFiles {
     pub(super) certificate: PathBuf,
     pub(super) key: PathBuf,
 }
 
-impl Files {
+impl DevCertificateFiles {
     /// The files of the configuration; otherwise those in `folder`, which are created if missing.
     pub(super) fn made(folder: &Path, config: &Config) -> io::Result<Self> {
         if !config.tls_cert_file.as_os_str().is_empty() {

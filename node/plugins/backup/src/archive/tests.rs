@@ -24,7 +24,8 @@ const CONTENT: &str = "a private message";
 
 async fn target(name: &str) -> (Archive, PathBuf) {
     let folder = testkit::folder(&format!("archive-{name}"));
-    let place = Place { place: folder.display().to_string(), ..Place::default() };
+    let place =
+        BlobStoreLocation { place: folder.display().to_string(), ..BlobStoreLocation::default() };
     let archive = Archive::open(&place).unwrap();
     archive.claim(CLUSTER).await.unwrap();
     (archive, folder)

@@ -31,7 +31,7 @@ const VERIFIED: &str = "verified";
 const PAGE_OBJECTS_MAX: usize = 10_000;
 
 #[derive(Default)]
-pub(super) struct Writer {
+pub(super) struct ArchiveWriter {
     recipients: Recipients,
     /// Keys the hashes that name encrypted chunks. A plain hash would confirm a guess at their content.
     naming_key: Option<[u8; blake3::KEY_LEN]>,
@@ -44,7 +44,11 @@ impl Archive {
     /// Has chunks and blobs encrypted, if there are recipients.
     pub(crate) fn encrypting(self, recipients: &Recipients, secret: &Secret) -> Self {
         let naming_key = (!recipients.is_empty()).then(|| secret.derive("backup chunk names"));
-        let writer = Writer { recipients: recipients.clone(), naming_key, ..Writer::default() };
+        let writer = ArchiveWriter {
+            recipients: recipients.clone(),
+            naming_key,
+            ..ArchiveWriter::default()
+        };
         Self { writer: Arc::new(writer), ..self.for_recipients(&recipients.labels()) }
     }
 

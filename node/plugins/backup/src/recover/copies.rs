@@ -16,23 +16,23 @@ use runtime::disk::BLOB_COPIES_FOLDER;
 use rustix::io::Errno;
 use tasks::Shared;
 
-use super::sources::Sources;
+use super::sources::RecoverySources;
 use crate::archive::Archive;
 
 /// Blobs that are looked for or copied at once. Small ones mostly wait for an fsync.
 pub(super) const COPIES_AT_ONCE: usize = 16;
 
 /// All places that may have a blob.
-pub(super) struct Copies(Vec<Holder>);
+pub(super) struct RecoveryBlobSources(Vec<BlobHolder>);
 
-enum Holder {
+enum BlobHolder {
     /// The copies of a node.
     Node(PathBuf),
     Store(BlobStore),
 }
 
-impl Copies {
-    pub(super) fn open(sources: &Sources, config: &Config) -> Result<Self, Problem> {
+impl RecoveryBlobSources {
+    pub(super) fn open(sources: &RecoverySources, config: &Config) -> Result<Self, Problem> {
         let mut holders = Vec::new();
         for folder in
             sources.folders.iter().map(|it| it.path.join("blobs")).filter(|it| it.is_dir())
@@ -41,11 +41,11 @@ impl Copies {
             for entry in fs::read_dir(&folder).map_err(failed)? {
                 let entry = entry.map_err(failed)?;
                 if entry.file_name().to_string_lossy().starts_with(BLOB_COPIES_FOLDER) {
-                    holders.push(Holder::Node(entry.path()));
+                    holders.push(BlobHolder::Node(entry.path()));
                 }
             }
             // Older data folders have their blobs there.
-            holders.push(Holder::Store(BlobStore::in_folder(&folder).map_err(failed)?));
+            holders.push(BlobHolder::Store(BlobStore::in_folder(&folder).map_err(failed)?));
         }
         let settings = blob_store::Settings::read(config).map_err(unread)?;
         for place in [settings.place, settings.cold].iter().filter(|it| it.is_set()) {
@@ -53,7 +53,7 @@ impl Copies {
             if !place.place.starts_with("s3://") && !Path::new(&place.place).is_dir() {
                 return Err(unread(format!("there is no folder {}", place.place)));
             }
-            holders.push(Holder::Store(place.open(Path::new("")).map_err(unread)?));
+            holders.push(BlobHolder::Store(place.open(Path::new("")).map_err(unread)?));
         }
         Ok(Self(holders))
     }
@@ -88,7 +88,7 @@ impl Copies {
     }
 }
 
-impl Holder {
+impl BlobHolder {
     async fn size(&self, name: BlobName) -> io::Result<u64> {
         match self {
             Self::Node(folder) => Ok(read_copy(folder, &name.path())?.0),

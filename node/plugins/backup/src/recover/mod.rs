@@ -12,6 +12,6 @@ mod sources;
 mod survey;
 mod write;
 
-pub use sources::Sources;
-pub use survey::{ShardReport, Survey, SurveyReport};
-pub use write::Losses;
+pub use sources::RecoverySources;
+pub use survey::{RecoverySurvey, ShardReport, SurveyReport};
+pub use write::LossPolicy;

@@ -7,7 +7,7 @@ use std::path::{self, Path, PathBuf};
 use boot::secret::Secret;
 use boot::stopped::{StoppedFolder, StoppedReplica, UNREADABLE};
 use cluster::backup::Position;
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::meta::backups::RestoreStage;
 use cluster::record::{Record, Write};
 use cluster::slots::{Directory, ShardId};
@@ -19,10 +19,10 @@ use crate::extras::Extras;
 use crate::problems::{CLUSTERS_DIFFER, SOURCE_AS_TARGET};
 
 /// What is left of a cluster.
-pub struct Sources {
+pub struct RecoverySources {
     /// Its name.
     pub cluster: String,
-    /// Its ledger, which the caller opens if there is a [`Sources::ledger_id`].
+    /// Its ledger, which the caller opens if there is a [`RecoverySources::ledger_id`].
     pub ledger: Option<Fdb>,
     /// The one with the newest roster first.
     pub(super) folders: Vec<StoppedFolder>,
@@ -31,14 +31,14 @@ pub struct Sources {
 }
 
 /// The place from which a shard is read.
-pub(super) enum Replica<'a> {
+pub(super) enum ReplicaSource<'a> {
     Folder(&'a StoppedFolder, Box<StoppedReplica<'a>>),
     Ledger(&'a Fdb, ShardId, Position),
 }
 
 pub(super) type Records<'a> = LocalBoxStream<'a, io::Result<Record>>;
 
-impl Sources {
+impl RecoverySources {
     /// Opens folders for reading. No node starts on them while this lives.
     ///
     /// # Errors
@@ -102,7 +102,7 @@ impl Sources {
         })
     }
 
-    pub(super) fn roster(&self) -> &Roster {
+    pub(super) fn roster(&self) -> &ClusterMetadata {
         &self.folders[0].roster
     }
 
@@ -113,7 +113,7 @@ impl Sources {
     }
 }
 
-impl<'a> Replica<'a> {
+impl<'a> ReplicaSource<'a> {
     /// Its rows, and the records behind them.
     pub(super) fn read(&self) -> (Records<'a>, Records<'a>) {
         match *self {

@@ -9,28 +9,28 @@ use blob_store::BlobName;
 use boot::stopped::{StoppedFolder, UNREADABLE};
 use boot::world;
 use cluster::record::Write;
-use cluster::recovery::{AHEAD_MAX, Mismatch, Recovery, Survivor, Survivors};
+use cluster::recovery::{AHEAD_MAX, LinkMismatch, Recovery, Survivor, Survivors};
 use cluster::slots::{META, ShardId};
 use config::Config;
 use entity::{Problem, Time};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 
-use super::copies::{COPIES_AT_ONCE, Copies};
-use super::sources::{Replica, Sources};
+use super::copies::{COPIES_AT_ONCE, RecoveryBlobSources};
+use super::sources::{RecoverySources, ReplicaSource};
 use crate::problems::CLUSTERS_DIFFER;
 use crate::rows::blob_of;
 
 /// Sources that were read once.
-pub struct Survey<'a> {
+pub struct RecoverySurvey<'a> {
     /// What was found.
     pub report: SurveyReport,
-    pub(super) sources: &'a Sources,
+    pub(super) sources: &'a RecoverySources,
     pub(super) config: &'a Config,
     pub(super) progress: &'a dyn Fn(&str),
     pub(super) recovery: Recovery,
-    pub(super) scans: BTreeMap<ShardId, Scan<'a>>,
-    pub(super) copies: Copies,
+    pub(super) scans: BTreeMap<ShardId, ReplicaScan<'a>>,
+    pub(super) copies: RecoveryBlobSources,
     pub(super) blobs: BTreeSet<BlobName>,
 }
 
@@ -73,25 +73,25 @@ pub struct ShardReport {
 }
 
 /// A replica that was read to its end.
-pub(super) struct Scan<'a> {
-    pub(super) replica: Replica<'a>,
+pub(super) struct ReplicaScan<'a> {
+    pub(super) replica: ReplicaSource<'a>,
     bytes: u64,
     /// The keys of its rows that name blobs.
     blob_keys: BTreeSet<Vec<u8>>,
 }
 
-impl<'a> Survey<'a> {
+impl<'a> RecoverySurvey<'a> {
     /// Reads all rows, and looks for their blobs. `config` has the settings of the old cluster. It blocks its thread.
     ///
     /// # Errors
     ///
     /// A source does not answer. Damage is no error, but is reported.
     pub async fn take(
-        sources: &'a Sources,
+        sources: &'a RecoverySources,
         config: &'a Config,
         progress: &'a dyn Fn(&str),
     ) -> Result<Self, Problem> {
-        let copies = Copies::open(sources, config)?;
+        let copies = RecoveryBlobSources::open(sources, config)?;
         let damage = sources.folders.iter().flat_map(|it| it.damage.clone());
         let damage = damage.chain(sources.extras(None).damage).collect();
         let mut report =
@@ -124,7 +124,7 @@ impl<'a> Survey<'a> {
             }
         }
         for (&shard, scan) in &scans {
-            if let Replica::Folder(_, replica) = &scan.replica
+            if let ReplicaSource::Folder(_, replica) = &scan.replica
                 && survivors.lacks_envelopes(shard)
             {
                 // What cannot be read is reported as a mismatch.
@@ -146,7 +146,7 @@ impl<'a> Survey<'a> {
     }
 
     /// The replica whose rows a shard begins with.
-    pub(super) fn scan(&self, shard: ShardId) -> Option<&Scan<'a>> {
+    pub(super) fn scan(&self, shard: ShardId) -> Option<&ReplicaScan<'a>> {
         self.scans.get(&self.recovery.source(shard)?)
     }
 
@@ -203,13 +203,13 @@ impl<'a> Survey<'a> {
 
 /// Reads the newest replica of a shard, or the next one if that is damaged.
 async fn newest<'a>(
-    sources: &'a Sources,
+    sources: &'a RecoverySources,
     shard: ShardId,
     damage: &mut Vec<String>,
-) -> Result<Option<(Scan<'a>, Survivor)>, Problem> {
+) -> Result<Option<(ReplicaScan<'a>, Survivor)>, Problem> {
     if let Some(fdb) = &sources.ledger {
         let at = fdb.position(shard).await.map_err(|it| unread(shard, it))?;
-        return scan(Replica::Ledger(fdb, shard, at))
+        return scan(ReplicaSource::Ledger(fdb, shard, at))
             .await
             .map(Some)
             .map_err(|it| unread(shard, it));
@@ -232,7 +232,7 @@ async fn newest<'a>(
             damage
                 .push(format!("{place} is read from rows that were set aside, which may be old."));
         }
-        match scan(Replica::Folder(folder, Box::new(replica))).await {
+        match scan(ReplicaSource::Folder(folder, Box::new(replica))).await {
             Ok(read) => return Ok(Some(read)),
             Err(error) => damage.push(format!("{place} cannot be read: {error}.")),
         }
@@ -240,10 +240,10 @@ async fn newest<'a>(
     Ok(None)
 }
 
-async fn scan(replica: Replica<'_>) -> io::Result<(Scan<'_>, Survivor)> {
+async fn scan(replica: ReplicaSource<'_>) -> io::Result<(ReplicaScan<'_>, Survivor)> {
     let (rows, log) = replica.read();
     let (mut records, mut survivor) = (rows.chain(log), Survivor::default());
-    let mut scan = Scan { replica, bytes: 0, blob_keys: BTreeSet::new() };
+    let mut scan = ReplicaScan { replica, bytes: 0, blob_keys: BTreeSet::new() };
     while let Some(record) = records.try_next().await? {
         survivor.note(&record);
         note_blobs(&mut scan.blob_keys, &record.writes);
@@ -258,8 +258,8 @@ fn note_blobs(keys: &mut BTreeSet<Vec<u8>>, writes: &[Write]) {
     }
 }
 
-fn explain(mismatch: &Mismatch) -> String {
-    let Mismatch { from: ShardId(from), to: ShardId(to), lost, orphaned } = *mismatch;
+fn explain(mismatch: &LinkMismatch) -> String {
+    let LinkMismatch { from: ShardId(from), to: ShardId(to), lost, orphaned } = *mismatch;
     if lost > 0 {
         format!(
             "Shard {to} is behind shard {from}. Batches of messages that it will never get: {lost}."

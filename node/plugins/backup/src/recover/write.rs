@@ -13,7 +13,7 @@ use futures::{Stream, StreamExt, TryStreamExt, stream};
 
 use super::copies::COPIES_AT_ONCE;
 use super::sources::Records;
-use super::survey::{Survey, unread};
+use super::survey::{RecoverySurvey, unread};
 use crate::archive::{Archive, CHUNKS_AT_ONCE};
 use crate::chunker::Chunker;
 use crate::manifest::{Manifest, ShardBackup};
@@ -23,14 +23,14 @@ use crate::settings::{Settings, check_target};
 
 /// What to do about damage, and about shards and blobs that no source has.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Losses {
+pub enum LossPolicy {
     /// No backup is made.
     Refused,
     /// The backup has the rest.
     Accepted,
 }
 
-impl Survey<'_> {
+impl RecoverySurvey<'_> {
     /// Writes the backup, and adds the blobs to the report that turn out to be damaged. `secret` is the old cluster's.
     ///
     /// # Errors
@@ -40,7 +40,7 @@ impl Survey<'_> {
         &mut self,
         target: &str,
         secret: Option<&Secret>,
-        losses: Losses,
+        losses: LossPolicy,
     ) -> Result<(), Problem> {
         self.check(losses)?;
         let (archive, roster) = (self.open(target, secret).await?, self.sources.roster());
@@ -76,10 +76,10 @@ impl Survey<'_> {
         archive.put_manifest(&manifest).await.map(drop)
     }
 
-    fn check(&self, losses: Losses) -> Result<(), Problem> {
+    fn check(&self, losses: LossPolicy) -> Result<(), Problem> {
         let shards = self.report.shards.iter().filter(|it| it.is_missing).count();
         let (blobs, damage) = (self.report.missing_blobs.len(), self.report.damage.len());
-        if losses == Losses::Accepted || shards + blobs + damage == 0 {
+        if losses == LossPolicy::Accepted || shards + blobs + damage == 0 {
             return Ok(());
         }
         Err(DATA_MISSING.because(format!(

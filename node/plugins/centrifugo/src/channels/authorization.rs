@@ -7,10 +7,10 @@ use cluster::request::Trace;
 use entity::operation::Stop;
 use entity::{Address, Caller, ChannelType};
 use futures::{StreamExt, stream};
-use gateway::driver::{Drive, Driver};
+use gateway::driver::{Driver, RequestScope};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::hub::Refused;
+use super::hub::SubscribeError;
 use super::topic::Topic;
 
 /// Interval of the reviews of a topic's subscribers.
@@ -39,20 +39,20 @@ impl Authorizer {
     /// # Errors
     ///
     /// It may not follow, or that cannot be found out now.
-    pub(super) async fn check(&self, caller: Caller) -> Result<(), Refused> {
+    pub(super) async fn check(&self, caller: Caller) -> Result<(), SubscribeError> {
         let (deadline, trace) = (Instant::now() + ASK_MAX, Trace::default());
-        let drive = Drive { caller, key: None, deadline, trace, is_counted: false };
+        let drive = RequestScope { caller, key: None, deadline, trace, is_counted: false };
         let asked = self.driver.run(&drive, |cx| match self.channel.authorizes(&self.entity, cx) {
             Err(Stop::Refused(problem)) if problem.class.status < 500 => Ok(false),
             answer => answer,
         });
         match asked.await {
             Ok(true) => Ok(()),
-            Ok(false) => Err(Refused::Forbidden),
+            Ok(false) => Err(SubscribeError::Forbidden),
             Err(problem) => {
                 let channel = self.channel.name;
                 tracing::debug!(channel, problem.detail, "authorizing a subscriber failed");
-                Err(Refused::NotNow)
+                Err(SubscribeError::NotNow)
             }
         }
     }
@@ -77,8 +77,13 @@ impl Authorizer {
     async fn verify(&self, topic: &Topic, number: u64, caller: Caller) {
         match self.check(caller).await {
             Ok(()) => topic.confirm(number),
-            Err(Refused::Forbidden) => topic.deny(number),
-            Err(Refused::NotNow | Refused::NoPast | Refused::TooLarge | Refused::Unknown) => {}
+            Err(SubscribeError::Forbidden) => topic.deny(number),
+            Err(
+                SubscribeError::NotNow
+                | SubscribeError::NoPast
+                | SubscribeError::TooLarge
+                | SubscribeError::Unknown,
+            ) => {}
         }
     }
 }

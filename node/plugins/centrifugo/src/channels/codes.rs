@@ -1,6 +1,6 @@
 //! Codes of the protocol, for clients and for the server API.
 
-use super::hub::Refused;
+use super::hub::SubscribeError;
 
 /// Why a command was refused, as the protocol numbers it.
 pub(crate) type Code = (u16, &'static str);
@@ -55,14 +55,14 @@ pub(crate) const SUBSCRIPTION_EXPIRED: Code = (2501, "subscription expired");
 /// Why a connection ends by an order of the server API, unless that names another code.
 pub(crate) const FORCE_DISCONNECT: Code = (3503, "force disconnect");
 
-impl From<Refused> for Code {
-    fn from(refused: Refused) -> Self {
+impl From<SubscribeError> for Code {
+    fn from(refused: SubscribeError) -> Self {
         match refused {
-            Refused::Unknown => UNKNOWN_CHANNEL,
-            Refused::Forbidden => PERMISSION_DENIED,
-            Refused::NoPast => NOT_AVAILABLE,
-            Refused::TooLarge => REPLY_TOO_LARGE,
-            Refused::NotNow => INTERNAL_ERROR,
+            SubscribeError::Unknown => UNKNOWN_CHANNEL,
+            SubscribeError::Forbidden => PERMISSION_DENIED,
+            SubscribeError::NoPast => NOT_AVAILABLE,
+            SubscribeError::TooLarge => REPLY_TOO_LARGE,
+            SubscribeError::NotNow => INTERNAL_ERROR,
         }
     }
 }

@@ -12,9 +12,9 @@ use super::authorization::Authorizer;
 
 /// A channel that a client may read.
 #[derive(Debug)]
-pub(crate) struct Found {
+pub(crate) struct ResolvedChannel {
     /// None for the status of the cluster, which is no stream.
-    pub(super) stream: Option<(StreamId, Source)>,
+    pub(super) stream: Option<(StreamId, ItemSource)>,
     /// What has authorized whom, if that has to be reviewed.
     pub(super) authorized: Option<(Arc<Authorizer>, Caller)>,
     /// The account for which items are shown, if they depend on the reader.
@@ -23,7 +23,7 @@ pub(crate) struct Found {
 
 /// What the items of a stream are.
 #[derive(Clone, Debug)]
-pub(super) enum Source {
+pub(super) enum ItemSource {
     /// Items of a service, which renders them.
     Service(Arc<ChannelType>),
     /// Items of a service, which renders them for the one account that may follow the channel.
@@ -34,7 +34,7 @@ pub(super) enum Source {
     Presence,
 }
 
-impl Found {
+impl ResolvedChannel {
     /// The channel of an entity, for a caller who may follow it.
     pub(super) fn of_service(
         channel: &Arc<ChannelType>,
@@ -49,8 +49,8 @@ impl Found {
             (View::PerReader | View::Shared, _) => None,
         };
         let source = match reader.filter(|_| is_owned) {
-            Some(owner) => Source::Owned(Arc::clone(channel), Box::new(owner)),
-            None => Source::Service(Arc::clone(channel)),
+            Some(owner) => ItemSource::Owned(Arc::clone(channel), Box::new(owner)),
+            None => ItemSource::Service(Arc::clone(channel)),
         };
         let stream = Some((StreamId { entity, stream: channel.stream }, source));
         Self { stream, authorized, reader }
@@ -58,15 +58,15 @@ impl Found {
 
     /// The publications of a channel in a namespace.
     pub(crate) fn publications(name: &ChannelName) -> Self {
-        Self::of::<ChannelLogs, Publications>(name, Source::Namespace(name.clone()))
+        Self::of::<ChannelLogs, Publications>(name, ItemSource::Namespace(name.clone()))
     }
 
     /// The joins and leaves of a channel in a namespace.
     pub(crate) fn joins_and_leaves(name: &ChannelName) -> Self {
-        Self::of::<PresenceSets, PresenceChanges>(name, Source::Presence)
+        Self::of::<PresenceSets, PresenceChanges>(name, ItemSource::Presence)
     }
 
-    fn of<K: Kind, S: Stream>(name: &ChannelName, source: Source) -> Self {
+    fn of<K: Kind, S: Stream>(name: &ChannelName, source: ItemSource) -> Self {
         let entity = Address { kind: K::TAG, key: name.to_bytes() };
         let stream = Some((StreamId { entity, stream: S::TAG }, source));
         Self { stream, authorized: None, reader: None }

@@ -4,17 +4,17 @@ use entity::Offset;
 use serde::Serialize;
 
 use super::codes::{Code, UNRECOVERABLE};
-use super::found::Found;
-use super::hub::Hub;
+use super::found::ResolvedChannel;
+use super::hub::ChannelHub;
 use super::publication::Publication;
 
 /// Which part of the past of a channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct History {
+pub(crate) struct ChannelHistoryQuery {
     /// Most items. 0: only where the channel is. Below 0: as many as there may be.
     pub(crate) limit: i64,
     /// Only publications past this position.
-    pub(crate) since: Option<Position>,
+    pub(crate) since: Option<ClientPosition>,
     /// Newest first.
     pub(crate) is_reverse: bool,
 }
@@ -30,7 +30,7 @@ pub(crate) struct HistoryPage {
 
 /// What a client has seen of a channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Position {
+pub(crate) struct ClientPosition {
     /// Of which history. Empty: of any.
     pub(crate) epoch: String,
     /// The last item.
@@ -43,9 +43,13 @@ pub(crate) struct Position {
 /// The bit of `flag` that says so.
 const REJECT_UNRECOVERED: i64 = 2;
 
-impl History {
+impl ChannelHistoryQuery {
     /// Reads it.
-    pub(crate) async fn read(&self, hub: &Hub, found: &Found) -> Result<HistoryPage, Code> {
+    pub(crate) async fn read(
+        &self,
+        hub: &ChannelHub,
+        found: &ResolvedChannel,
+    ) -> Result<HistoryPage, Code> {
         let Self { limit, since, is_reverse } = self;
         let epoch = hub.epoch();
         if since.as_ref().is_some_and(|it| !it.is_of(&epoch)) {
@@ -74,7 +78,7 @@ impl History {
     }
 }
 
-impl Position {
+impl ClientPosition {
     /// What a client has seen. `flag` says how it wants to go on.
     pub(crate) fn new(epoch: String, offset: u64, flag: i64) -> Self {
         Self { epoch, offset: Offset(offset), is_needed: flag & REJECT_UNRECOVERED != 0 }

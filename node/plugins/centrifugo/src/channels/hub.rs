@@ -12,7 +12,7 @@ use entity::channel::{Audience, SHOWN_MAX};
 use entity::{Address, Caller, ChannelType, Data, Id, Offset};
 use futures::StreamExt;
 use gateway::admission::Pass;
-use gateway::driver::{Drive, Driver};
+use gateway::driver::{Driver, RequestScope};
 use gateway::status::StatusChannel;
 use runtime::client::Client;
 use runtime::follow::Event;
@@ -21,12 +21,12 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
 use super::authorization::Authorizer;
-use super::found::{Found, Source};
-use super::outbox::{Outbox, Push};
-use super::publication::{Content, Line, Publication};
-use super::showing::{Item, Showing};
-use super::topic::{Joined, Membership, Topic};
-use crate::knobs::Knobs;
+use super::found::{ItemSource, ResolvedChannel};
+use super::outbox::{ChannelPush, SendQueue};
+use super::publication::{EncodedPush, Publication, PushContent};
+use super::showing::{Item, PublicationRenderer};
+use super::topic::{Topic, TopicJoin, TopicMembership};
+use crate::knobs::SessionLimits;
 
 /// Longest name of a channel, in bytes.
 pub(crate) const CHANNEL_BYTES_MAX: usize = 255;
@@ -42,7 +42,7 @@ const TASKS: &str = "channels";
 
 /// Why a channel is not followed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Refused {
+pub(crate) enum SubscribeError {
     /// There is none of this name, and can be none.
     Unknown,
     /// It is not for this client.
@@ -57,7 +57,7 @@ pub(crate) enum Refused {
 
 /// History of a channel after a position.
 #[derive(Clone, Debug)]
-pub(crate) struct Past {
+pub(crate) struct ChannelHistoryPage {
     /// Position of the last item that was ever published.
     pub(crate) last: Offset,
     /// In order. The first is later than asked for if that one is no longer there.
@@ -66,9 +66,9 @@ pub(crate) struct Past {
 
 /// A connection that follows a channel.
 #[derive(Debug)]
-pub(crate) struct Followed {
+pub(crate) struct ChannelSubscription {
     /// The subscription lasts as long as this is kept.
-    pub(crate) membership: Membership,
+    pub(crate) membership: TopicMembership,
     /// Items behind this position come to the outbox. None: the channel has no items, but says how
     /// something is now.
     pub(crate) position: Option<Offset>,
@@ -76,15 +76,15 @@ pub(crate) struct Followed {
 
 /// All channels. Clones share state.
 #[derive(Clone, Debug)]
-pub(crate) struct Hub(Arc<Inner>);
+pub(crate) struct ChannelHub(Arc<ChannelHubInner>);
 
 #[derive(Debug)]
-struct Inner {
+struct ChannelHubInner {
     client: Client,
     driver: Driver,
     status: Option<StatusChannel>,
-    showing: Showing,
-    knobs: Knobs,
+    showing: PublicationRenderer,
+    knobs: SessionLimits,
     channels: BTreeMap<&'static str, Arc<ChannelType>>,
     topics: Topics,
     /// Joins and leaves, by the name of their channel.
@@ -93,18 +93,18 @@ struct Inner {
 
 type Topics = Shared<BTreeMap<String, Arc<Topic>>>;
 
-impl Hub {
+impl ChannelHub {
     /// The channels that services declare.
     pub(crate) fn new(
         driver: Driver,
         channels: Vec<ChannelType>,
-        knobs: Knobs,
+        knobs: SessionLimits,
         status: Option<StatusChannel>,
     ) -> Self {
         let channels = channels.into_iter().map(|it| (it.name, Arc::new(it))).collect();
-        let (client, showing) = (driver.client.clone(), Showing::new(driver.clone()));
+        let (client, showing) = (driver.client.clone(), PublicationRenderer::new(driver.clone()));
         let (topics, presence_topics) = Default::default();
-        Self(Arc::new(Inner {
+        Self(Arc::new(ChannelHubInner {
             client,
             driver,
             status,
@@ -117,7 +117,7 @@ impl Hub {
     }
 
     /// Its limits.
-    pub(crate) fn knobs(&self) -> &Knobs {
+    pub(crate) fn knobs(&self) -> &SessionLimits {
         &self.0.knobs
     }
 
@@ -145,18 +145,22 @@ impl Hub {
     ///
     /// # Errors
     ///
-    /// [`Refused`]
-    pub(crate) async fn find(&self, name: &str, pass: &Pass) -> Result<Found, Refused> {
+    /// [`SubscribeError`]
+    pub(crate) async fn find(
+        &self,
+        name: &str,
+        pass: &Pass,
+    ) -> Result<ResolvedChannel, SubscribeError> {
         let caller = pass.caller();
         if let Some(channel) = self.status(name) {
             let has_scope =
                 pass.key().is_some_and(|it| channel.permission.admits(&it.scopes, "GET", None));
-            let status = Found { stream: None, authorized: None, reader: None };
+            let status = ResolvedChannel { stream: None, authorized: None, reader: None };
             return (has_scope || *caller == Caller::Operator)
                 .then_some(status)
-                .ok_or(Refused::Forbidden);
+                .ok_or(SubscribeError::Forbidden);
         }
-        let (channel, entity) = self.declared(name).ok_or(Refused::Unknown)?;
+        let (channel, entity) = self.declared(name).ok_or(SubscribeError::Unknown)?;
         let authorized = if channel.admits(caller, &entity) {
             None
         } else if channel.audience == Audience::Authorized && matches!(caller, Caller::Account(_)) {
@@ -165,27 +169,27 @@ impl Hub {
             authorizer.check(caller.clone()).await?;
             Some((authorizer, caller.clone()))
         } else {
-            return Err(Refused::Forbidden);
+            return Err(SubscribeError::Forbidden);
         };
-        Ok(Found::of_service(channel, entity, caller, authorized))
+        Ok(ResolvedChannel::of_service(channel, entity, caller, authorized))
     }
 
     /// Follows a channel: items behind the position that it yields come to the outbox.
     ///
     /// # Errors
     ///
-    /// [`Refused`]
+    /// [`SubscribeError`]
     pub(crate) async fn follow(
         &self,
         name: &str,
-        found: &Found,
-        outbox: &Arc<Outbox>,
-    ) -> Result<Followed, Refused> {
+        found: &ResolvedChannel,
+        outbox: &Arc<SendQueue>,
+    ) -> Result<ChannelSubscription, SubscribeError> {
         let Some((stream, source)) = &found.stream else {
-            let membership = self.watch(name, outbox).ok_or(Refused::NotNow)?;
-            return Ok(Followed { membership, position: None });
+            let membership = self.watch(name, outbox).ok_or(SubscribeError::NotNow)?;
+            return Ok(ChannelSubscription { membership, position: None });
         };
-        let Joined { membership, begins } =
+        let TopicJoin { membership, begins } =
             self.join(name, (stream, source), found.reader, outbox)?;
         if let Some((authorizer, caller)) = &found.authorized
             && let Some(topic) = membership.depend_on(caller.clone())
@@ -194,13 +198,13 @@ impl Hub {
             let review = move || Arc::clone(&authorizer).review(Arc::clone(&topic));
             self.0.client.supervisor().keep("channel-authorization", review);
         }
-        let position = timeout(JOIN_MAX, begins).await.map_err(|_late| Refused::NotNow)?;
-        let position = position.map_err(|_lost| Refused::NotNow)?;
-        Ok(Followed { membership, position: Some(position) })
+        let position = timeout(JOIN_MAX, begins).await.map_err(|_late| SubscribeError::NotNow)?;
+        let position = position.map_err(|_lost| SubscribeError::NotNow)?;
+        Ok(ChannelSubscription { membership, position: Some(position) })
     }
 
     /// Follows how the cluster is doing. The first follower has the node begin to observe it.
-    fn watch(&self, name: &str, outbox: &Arc<Outbox>) -> Option<Membership> {
+    fn watch(&self, name: &str, outbox: &Arc<SendQueue>) -> Option<TopicMembership> {
         let status = self.status(name)?;
         let (joined, first) = self.0.topics.with(|topics| {
             if let Some(joined) = topics.get(name).and_then(|it| it.join(outbox, None)) {
@@ -222,7 +226,7 @@ impl Hub {
 
     /// Publishes how the cluster is doing, as long as there are followers.
     async fn publish_status(self, topic: Arc<Topic>, status: StatusChannel) {
-        let _ending = Ending(&self.0.topics, &topic);
+        let _ending = TopicGuard(&self.0.topics, &topic);
         let publishing = (status.observe)().for_each(async |it| topic.show(&it));
         tokio::select! {
             biased;
@@ -234,21 +238,21 @@ impl Hub {
     fn join(
         &self,
         name: &str,
-        (stream, source): (&StreamId, &Source),
+        (stream, source): (&StreamId, &ItemSource),
         reader: Option<Id>,
-        outbox: &Arc<Outbox>,
-    ) -> Result<Joined, Refused> {
+        outbox: &Arc<SendQueue>,
+    ) -> Result<TopicJoin, SubscribeError> {
         // The source of an owned channel has its reader, which saves memory for every idle socket.
-        let reader = reader.filter(|_| matches!(source, Source::Service(_)));
+        let reader = reader.filter(|_| matches!(source, ItemSource::Service(_)));
         let join = |topic: &Arc<Topic>| topic.join(outbox, reader);
         let known = self.topics(source).with(|topics| topics.get(name).and_then(join));
         if let Some(joined) = known {
             return Ok(joined);
         }
         let client = &self.0.client;
-        let events = client.follower().read(stream).map_err(|_moved| Refused::NotNow)?;
+        let events = client.follower().read(stream).map_err(|_moved| SubscribeError::NotNow)?;
         let topic = Arc::new(Topic::new(name));
-        let joined = join(&topic).ok_or(Refused::NotNow)?;
+        let joined = join(&topic).ok_or(SubscribeError::NotNow)?;
         // Another connection may have been quicker: then both are followed until one is left.
         self.topics(source).with(|topics| topics.insert(name.to_owned(), Arc::clone(&topic)));
         client
@@ -261,10 +265,10 @@ impl Hub {
     async fn keep(
         self,
         topic: Arc<Topic>,
-        (stream, source): (StreamId, Source),
+        (stream, source): (StreamId, ItemSource),
         mut events: mpsc::Receiver<Event>,
     ) {
-        let _ending = Ending(self.topics(&source), &topic);
+        let _ending = TopicGuard(self.topics(&source), &topic);
         loop {
             let event = tokio::select! {
                 biased;
@@ -295,10 +299,12 @@ impl Hub {
         }
     }
 
-    fn topics(&self, source: &Source) -> &Topics {
+    fn topics(&self, source: &ItemSource) -> &Topics {
         match source {
-            Source::Service(_) | Source::Owned(..) | Source::Namespace(_) => &self.0.topics,
-            Source::Presence => &self.0.presence_topics,
+            ItemSource::Service(_) | ItemSource::Owned(..) | ItemSource::Namespace(_) => {
+                &self.0.topics
+            }
+            ItemSource::Presence => &self.0.presence_topics,
         }
     }
 
@@ -306,7 +312,7 @@ impl Hub {
     async fn hand_on(
         &self,
         topic: &Topic,
-        (stream, source): (&StreamId, &Source),
+        (stream, source): (&StreamId, &ItemSource),
         first: Item,
         events: &mut mpsc::Receiver<Event>,
     ) -> bool {
@@ -322,18 +328,19 @@ impl Hub {
                 Err(_none) => break,
             }
         }
-        let push = |it: Publication| Push::Item(it.line(&topic.name).into());
+        let push = |it: Publication| ChannelPush::Item(it.line(&topic.name).into());
         let pushes: Option<Vec<_>> = match source {
-            Source::Service(channel) | Source::Owned(channel, _) => {
-                let owner = if let Source::Owned(_, owner) = source { Some(**owner) } else { None };
+            ItemSource::Service(channel) | ItemSource::Owned(channel, _) => {
+                let owner =
+                    if let ItemSource::Owned(_, owner) = source { Some(**owner) } else { None };
                 // Boxed, so that idle topics do not carry its state.
                 let handed = Box::pin(self.0.showing.publish(topic, channel, owner, &items));
                 let is_handed = handed.await.is_some();
                 self.record_spans(stream, &items);
                 return is_handed && is_whole;
             }
-            Source::Namespace(_) => Some(items.iter().map(stored).map(push).collect()),
-            Source::Presence => items.iter().map(|it| join_or_leave(topic, it)).collect(),
+            ItemSource::Namespace(_) => Some(items.iter().map(stored).map(push).collect()),
+            ItemSource::Presence => items.iter().map(|it| join_or_leave(topic, it)).collect(),
         };
         let Some((pushes, (last, _))) = pushes.zip(items.last()) else { return false };
         topic.publish(&pushes, *last);
@@ -350,49 +357,55 @@ impl Hub {
     }
 
     /// Where the history of a channel in a namespace begins. Its stream may still have older items.
-    async fn history_begin(&self, name: &ChannelName) -> Result<Offset, Refused> {
+    async fn history_begin(&self, name: &ChannelName) -> Result<Offset, SubscribeError> {
         let (deadline, trace) = (Instant::now() + JOIN_MAX, Trace::default());
-        let drive =
-            Drive { caller: Caller::Operator, key: None, deadline, trace, is_counted: false };
+        let drive = RequestScope {
+            caller: Caller::Operator,
+            key: None,
+            deadline,
+            trace,
+            is_counted: false,
+        };
         let range = self.0.driver.run(&drive, |cx| Ok(cx.ask(name, &FindHistory {})??)).await;
-        range.map(|it| it.first).map_err(|_problem| Refused::NotNow)
+        range.map(|it| it.first).map_err(|_problem| SubscribeError::NotNow)
     }
 
     /// Reads items of a channel from one on, up to one and at most so many.
     ///
     /// # Errors
     ///
-    /// [`Refused`]
+    /// [`SubscribeError`]
     pub(crate) async fn past(
         &self,
-        found: &Found,
+        found: &ResolvedChannel,
         from: Offset,
         limit: usize,
-    ) -> Result<Past, Refused> {
-        let (stream, source) = found.stream.as_ref().ok_or(Refused::NoPast)?;
+    ) -> Result<ChannelHistoryPage, SubscribeError> {
+        let (stream, source) = found.stream.as_ref().ok_or(SubscribeError::NoPast)?;
         let mut from = match source {
-            Source::Service(_) | Source::Owned(..) => from,
-            Source::Namespace(name) => from.max(self.history_begin(name).await?),
-            Source::Presence => return Err(Refused::NoPast),
+            ItemSource::Service(_) | ItemSource::Owned(..) => from,
+            ItemSource::Namespace(name) => from.max(self.history_begin(name).await?),
+            ItemSource::Presence => return Err(SubscribeError::NoPast),
         };
-        let (mut past, mut bytes) = (Past { last: Offset(0), publications: Vec::new() }, 0);
+        let (mut past, mut bytes) =
+            (ChannelHistoryPage { last: Offset(0), publications: Vec::new() }, 0);
         loop {
             let wanted = (limit - past.publications.len()).min(PAGE_ITEMS_MAX);
             let page = self.0.client.follower().page(stream, from, wanted).await;
-            let page = page.map_err(|_failure| Refused::NotNow)?;
+            let page = page.map_err(|_failure| SubscribeError::NotNow)?;
             past.last = page.last;
             let items: Vec<Item> =
                 page.items.into_iter().map(|(offset, item)| (offset, item.into())).collect();
-            if let Source::Service(channel) | Source::Owned(channel, _) = source {
+            if let ItemSource::Service(channel) | ItemSource::Owned(channel, _) = source {
                 let reader = found.reader.filter(|_| !probe::mutant!(HistoryUnchecked));
                 for items in items.chunks(SHOWN_MAX) {
                     let shown = self.0.showing.show(channel, items, reader).await;
-                    past.publications.extend(shown.map_err(|_problem| Refused::NotNow)?);
+                    past.publications.extend(shown.map_err(|_problem| SubscribeError::NotNow)?);
                 }
             } else {
                 bytes += items.iter().map(|(_, item)| item.len()).sum::<usize>();
                 if bytes > REPLY_BYTES_MAX {
-                    return Err(Refused::TooLarge);
+                    return Err(SubscribeError::TooLarge);
                 }
                 past.publications.extend(items.iter().map(stored));
             }
@@ -407,9 +420,9 @@ impl Hub {
 }
 
 /// Ends a topic with its task, also by a panic: no connection joins it any more, and those that are left subscribe again.
-struct Ending<'a>(&'a Topics, &'a Arc<Topic>);
+struct TopicGuard<'a>(&'a Topics, &'a Arc<Topic>);
 
-impl Drop for Ending<'_> {
+impl Drop for TopicGuard<'_> {
     fn drop(&mut self) {
         let Self(topics, topic) = self;
         topic.lose();
@@ -425,7 +438,7 @@ fn stored((offset, item): &Item) -> Publication {
     Publication::stored(*offset, item)
 }
 
-fn join_or_leave(topic: &Topic, (offset, item): &Item) -> Option<Push> {
-    let content = Content::Presence(JoinOrLeave::decode(item).ok()?.into());
-    Some(Push::Presence(Line::new(&topic.name, *offset, content).into()))
+fn join_or_leave(topic: &Topic, (offset, item): &Item) -> Option<ChannelPush> {
+    let content = PushContent::Presence(JoinOrLeave::decode(item).ok()?.into());
+    Some(ChannelPush::Presence(EncodedPush::new(&topic.name, *offset, content).into()))
 }

@@ -29,9 +29,12 @@ mod showing;
 mod topic;
 
 pub(crate) use description::described;
-pub(crate) use found::Found;
-pub(crate) use history::{History, HistoryPage, Position};
-pub(crate) use hub::{CHANNEL_BYTES_MAX, Followed, Hub, Past, REPLY_BYTES_MAX, Refused};
-pub(crate) use outbox::{End, Outbox, Push};
-pub(crate) use publication::{Content, Line, Publication, info_bytes, presence_json};
-pub(crate) use topic::Membership;
+pub(crate) use found::ResolvedChannel;
+pub(crate) use history::{ChannelHistoryQuery, ClientPosition, HistoryPage};
+pub(crate) use hub::{
+    CHANNEL_BYTES_MAX, ChannelHistoryPage, ChannelHub, ChannelSubscription, REPLY_BYTES_MAX,
+    SubscribeError,
+};
+pub(crate) use outbox::{ChannelPush, OutboxClosed, SendQueue};
+pub(crate) use publication::{EncodedPush, Publication, PushContent, info_bytes, presence_json};
+pub(crate) use topic::TopicMembership;

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use tasks::Shared;
 use tokio::sync::Notify;
 
-use super::publication::Line;
+use super::publication::EncodedPush;
 
 /// A push for a connection that follows a channel.
 #[derive(Clone, Debug)]
-pub(crate) enum Push {
+pub(crate) enum ChannelPush {
     /// An item.
-    Item(Arc<Line>),
+    Item(Arc<EncodedPush>),
     /// How something is now: what was said of it before is of no use any more.
-    State(Arc<Line>),
+    State(Arc<EncodedPush>),
     /// A join or a leave.
-    Presence(Arc<Line>),
+    Presence(Arc<EncodedPush>),
     /// Items may have been missed: the client has to subscribe again, from where it was.
     Lost {
         /// Of which channel.
@@ -35,7 +35,7 @@ pub(crate) enum Push {
 
 /// Why nothing more comes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum End {
+pub(crate) enum OutboxClosed {
     /// The connection has let too much gather.
     Slow,
     /// Its token is not valid any more.
@@ -50,20 +50,20 @@ pub(crate) enum End {
 
 /// Queue of pushes, bounded in bytes.
 #[derive(Debug)]
-pub(crate) struct Outbox {
+pub(crate) struct SendQueue {
     bytes_max: usize,
-    waiting: Shared<Waiting>,
+    waiting: Shared<QueuedPushes>,
     news: Notify,
 }
 
 #[derive(Default)]
-struct Waiting {
-    pushes: Vec<Push>,
+struct QueuedPushes {
+    pushes: Vec<ChannelPush>,
     bytes: usize,
-    end: Option<End>,
+    end: Option<OutboxClosed>,
 }
 
-impl Push {
+impl ChannelPush {
     /// Of which channel it is.
     pub(crate) fn channel(&self) -> &Arc<str> {
         match self {
@@ -85,27 +85,28 @@ impl Push {
     }
 }
 
-impl Waiting {
+impl QueuedPushes {
     /// Drops what a push stands in for.
-    fn make_way(&mut self, push: &Push) {
-        let Push::State(line) = push else { return };
-        let is_old = |it: &Push| matches!(it, Push::State(old) if old.channel == line.channel);
+    fn make_way(&mut self, push: &ChannelPush) {
+        let ChannelPush::State(line) = push else { return };
+        let is_old =
+            |it: &ChannelPush| matches!(it, ChannelPush::State(old) if old.channel == line.channel);
         for old in self.pushes.extract_if(.., |it| is_old(it)) {
             self.bytes -= old.bytes();
         }
     }
 }
 
-impl Outbox {
+impl SendQueue {
     /// An empty outbox. A connection whose backlog exceeds `bytes_max` gets no more pushes.
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self { bytes_max, waiting: Shared::default(), news: Notify::new() }
     }
 
     /// Adds something, unless the connection has had its end.
-    pub(crate) fn push(&self, mut push: Push) {
-        if matches!(push, Push::Item(_)) && probe::buggify!(FollowedAgain) {
-            push = Push::Lost { channel: Arc::clone(push.channel()) };
+    pub(crate) fn push(&self, mut push: ChannelPush) {
+        if matches!(push, ChannelPush::Item(_)) && probe::buggify!(FollowedAgain) {
+            push = ChannelPush::Lost { channel: Arc::clone(push.channel()) };
         }
         let is_cut = probe::buggify!(SocketCut);
         self.waiting.with(|waiting| {
@@ -115,13 +116,14 @@ impl Outbox {
             waiting.make_way(&push);
             waiting.bytes += push.bytes();
             if waiting.bytes > self.bytes_max || is_cut {
-                *waiting = Waiting { end: Some(End::Slow), ..Waiting::default() };
+                *waiting =
+                    QueuedPushes { end: Some(OutboxClosed::Slow), ..QueuedPushes::default() };
             } else {
                 waiting.pushes.push(push);
             }
             probe::bound!(
                 "bytes that wait for a connection",
-                waiting.pushes.iter().map(Push::bytes).sum::<usize>(),
+                waiting.pushes.iter().map(ChannelPush::bytes).sum::<usize>(),
                 self.bytes_max
             );
         });
@@ -129,7 +131,7 @@ impl Outbox {
     }
 
     /// Nothing more comes.
-    pub(crate) fn end(&self, end: End) {
+    pub(crate) fn end(&self, end: OutboxClosed) {
         self.waiting.with(|it| it.end = it.end.or(Some(end)));
         self.news.notify_one();
     }
@@ -139,7 +141,7 @@ impl Outbox {
     /// # Errors
     ///
     /// Why nothing more comes.
-    pub(crate) async fn take(&self) -> Result<Vec<Push>, End> {
+    pub(crate) async fn take(&self) -> Result<Vec<ChannelPush>, OutboxClosed> {
         loop {
             let taken = self.waiting.with(|waiting| {
                 if let Some(end) = waiting.end {
@@ -167,18 +169,18 @@ mod tests {
     const DATA_BYTES: usize = 100;
 
     /// An item with so many bytes of data.
-    fn item(offset: u64) -> Push {
+    fn item(offset: u64) -> ChannelPush {
         let data = serde_json::value::to_raw_value(&"x".repeat(DATA_BYTES)).expect("it is JSON");
-        Push::Item(Publication::new(Offset(offset), data).line(&"c".into()).into())
+        ChannelPush::Item(Publication::new(Offset(offset), data).line(&"c".into()).into())
     }
 
     #[tokio::test]
     async fn a_slow_reader_gets_the_newest_state() {
         let state = |channel: &str, what: &str| {
             let data = json!(format!("{what:5}"));
-            Push::State(Line::state(&channel.into(), &data).into())
+            ChannelPush::State(EncodedPush::state(&channel.into(), &data).into())
         };
-        let outbox = Outbox::new(2 * state("a", "one").bytes() + item(1).bytes());
+        let outbox = SendQueue::new(2 * state("a", "one").bytes() + item(1).bytes());
         for what in ["one", "two", "three"] {
             outbox.push(state("a", what));
         }
@@ -187,12 +189,12 @@ mod tests {
         outbox.push(state("a", "four"));
         let taken = outbox.take().await.expect("it fits");
         let sent = taken.iter().filter_map(|it| match it {
-            Push::State(line) => Some((&*line.channel, line.publication()?.data.text())),
-            Push::Item(_) => Some(("item", "")),
-            Push::Lost { .. }
-            | Push::Denied { .. }
-            | Push::Presence(_)
-            | Push::Unsubscribed { .. } => None,
+            ChannelPush::State(line) => Some((&*line.channel, line.publication()?.data.text())),
+            ChannelPush::Item(_) => Some(("item", "")),
+            ChannelPush::Lost { .. }
+            | ChannelPush::Denied { .. }
+            | ChannelPush::Presence(_)
+            | ChannelPush::Unsubscribed { .. } => None,
         });
         let expected = [("item", ""), ("b", "\"one  \""), ("a", "\"four \"")];
         assert_eq!(sent.collect::<Vec<_>>(), expected);
@@ -200,14 +202,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_full_outbox_drops_its_connection() {
-        let outbox = Outbox::new(item(1).bytes());
+        let outbox = SendQueue::new(item(1).bytes());
         outbox.push(item(1));
         assert_eq!(outbox.take().await.expect("it fits").len(), 1);
         outbox.push(item(2));
         outbox.push(item(3));
-        assert_eq!(outbox.take().await.expect_err("it does not"), End::Slow);
+        assert_eq!(outbox.take().await.expect_err("it does not"), OutboxClosed::Slow);
         outbox.push(item(4));
-        outbox.end(End::Revoked);
-        assert_eq!(outbox.take().await.expect_err("for good"), End::Slow);
+        outbox.end(OutboxClosed::Revoked);
+        assert_eq!(outbox.take().await.expect_err("for good"), OutboxClosed::Slow);
     }
 }

@@ -20,7 +20,7 @@ const INFO_FRAME_BYTES: usize = 100;
 pub(crate) struct Publication {
     /// Its position; 0 for a state, which has none.
     pub(crate) offset: Offset,
-    pub(crate) data: Payload,
+    pub(crate) data: PublicationPayload,
     pub(crate) tags: BTreeMap<String, String>,
     pub(crate) publisher: Option<Box<ClientInfo>>,
 }
@@ -28,7 +28,7 @@ pub(crate) struct Publication {
 /// What a publication shows.
 #[derive(Clone, Debug, Serialize)]
 #[serde(untagged)]
-pub(crate) enum Payload {
+pub(crate) enum PublicationPayload {
     Json(Box<RawValue>),
     /// JSON as a text, for subscribers that will apply a patch to it.
     Text(Box<str>),
@@ -39,33 +39,33 @@ pub(crate) enum Payload {
 /// A push for the followers of a channel, encoded once for all of them: as JSON at once, in other forms on
 /// first use.
 #[derive(Debug)]
-pub(crate) struct Line {
+pub(crate) struct EncodedPush {
     /// Of which channel.
     pub(crate) channel: Arc<str>,
     /// Its position in its stream; 0 for a state, which has none.
     pub(crate) offset: Offset,
-    pub(crate) content: Content,
+    pub(crate) content: PushContent,
     json: Box<str>,
     protobuf: OnceLock<Vec<u8>>,
-    as_text: OnceLock<Arc<Line>>,
-    as_patch: OnceLock<Arc<Line>>,
+    as_text: OnceLock<Arc<EncodedPush>>,
+    as_patch: OnceLock<Arc<EncodedPush>>,
 }
 
 /// The content of a line.
 #[derive(Debug)]
-pub(crate) enum Content {
+pub(crate) enum PushContent {
     Publication(Publication),
     Presence(Box<JoinOrLeave>),
 }
 
 #[derive(Serialize)]
-struct Written<'a> {
-    push: Push<'a>,
+struct PublicationJson<'a> {
+    push: PushJson<'a>,
 }
 
-struct Push<'a> {
+struct PushJson<'a> {
     channel: &'a str,
-    content: &'a Content,
+    content: &'a PushContent,
 }
 
 #[derive(Serialize)]
@@ -81,7 +81,12 @@ struct ClientJson<'a> {
 impl Publication {
     /// A publication with nothing but data.
     pub(crate) fn new(offset: Offset, data: Box<RawValue>) -> Self {
-        Self { offset, data: Payload::Json(data), tags: BTreeMap::new(), publisher: None }
+        Self {
+            offset,
+            data: PublicationPayload::Json(data),
+            tags: BTreeMap::new(),
+            publisher: None,
+        }
     }
 
     /// An item of a channel in a namespace. What cannot be read is shown as `null`, as services do.
@@ -89,7 +94,7 @@ impl Publication {
         let Ok(ChannelPublication { data, tags, publisher }) = Data::decode(item) else {
             return Self::new(offset, Box::default());
         };
-        let data = Payload::Json(RawValue::from_string(data).unwrap_or_default());
+        let data = PublicationPayload::Json(RawValue::from_string(data).unwrap_or_default());
         let tags = tags.into_iter().map(|it| (it.name, it.value)).collect();
         Self { offset, data, tags, publisher: publisher.map(Box::new) }
     }
@@ -98,8 +103,8 @@ impl Publication {
     pub(crate) fn delta(&self, before: Option<&Self>) -> Self {
         let text = self.data.text();
         let data = match before.and_then(|it| fossil::patch(it.data.text(), text)) {
-            Some(patch) => Payload::Patch(patch.into()),
-            None => Payload::Text(text.into()),
+            Some(patch) => PublicationPayload::Patch(patch.into()),
+            None => PublicationPayload::Text(text.into()),
         };
         Self {
             offset: self.offset,
@@ -110,12 +115,12 @@ impl Publication {
     }
 
     /// As a line of its own.
-    pub(crate) fn line(self, channel: &Arc<str>) -> Line {
-        Line::new(channel, self.offset, Content::Publication(self))
+    pub(crate) fn line(self, channel: &Arc<str>) -> EncodedPush {
+        EncodedPush::new(channel, self.offset, PushContent::Publication(self))
     }
 }
 
-impl Payload {
+impl PublicationPayload {
     /// As clients get it that speak Protobuf.
     pub(crate) fn text(&self) -> &str {
         match self {
@@ -130,9 +135,9 @@ impl Payload {
     }
 }
 
-impl Line {
-    pub(super) fn new(channel: &Arc<str>, offset: Offset, content: Content) -> Self {
-        let written = Written { push: Push { channel, content: &content } };
+impl EncodedPush {
+    pub(super) fn new(channel: &Arc<str>, offset: Offset, content: PushContent) -> Self {
+        let written = PublicationJson { push: PushJson { channel, content: &content } };
         let json = serde_json::to_string(&written).expect("it is plain data").into();
         let (protobuf, as_text, as_patch) = Default::default();
         Self { channel: Arc::clone(channel), offset, content, json, protobuf, as_text, as_patch }
@@ -164,8 +169,8 @@ impl Line {
     /// Its publication, unless it is a join or a leave.
     pub(super) fn publication(&self) -> Option<&Publication> {
         match &self.content {
-            Content::Publication(publication) => Some(publication),
-            Content::Presence(_) => None,
+            PushContent::Publication(publication) => Some(publication),
+            PushContent::Presence(_) => None,
         }
     }
 }
@@ -210,13 +215,13 @@ impl Serialize for Publication {
     }
 }
 
-impl Serialize for Push<'_> {
+impl Serialize for PushJson<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut fields = serializer.serialize_map(None)?;
         fields.serialize_entry("channel", self.channel)?;
         match self.content {
-            Content::Publication(publication) => fields.serialize_entry("pub", publication)?,
-            Content::Presence(change) => {
+            PushContent::Publication(publication) => fields.serialize_entry("pub", publication)?,
+            PushContent::Presence(change) => {
                 let (name, info) = match &**change {
                     JoinOrLeave::Join(info) => ("join", info),
                     JoinOrLeave::Leave(info) => ("leave", info),
@@ -242,6 +247,6 @@ mod tests {
         let push = |publication| format!(r#"{{"push":{{"channel":"c","pub":{publication}}}}}"#);
         assert_eq!(item.json(), push(r#"{"offset":7,"data":[1]}"#));
         assert_eq!(item.delta(None).json(), push(r#"{"offset":7,"data":"[1]"}"#));
-        assert_eq!(Line::state(&channel, &data).json(), push(r#"{"data":[1]}"#));
+        assert_eq!(EncodedPush::state(&channel, &data).json(), push(r#"{"data":[1]}"#));
     }
 }

@@ -11,14 +11,14 @@ use cluster::request::Trace;
 use entity::channel::{READERS_MAX, SHOWN_MAX, View};
 use entity::{Caller, ChannelType, Id, Offset, Problem};
 use futures::future::try_join_all;
-use gateway::driver::{Drive, Driver};
+use gateway::driver::{Driver, RequestScope};
 use serde_json::value::RawValue;
 use tasks::Shared;
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
-use super::outbox::Push;
+use super::outbox::ChannelPush;
 use super::publication::Publication;
 use super::topic::Topic;
 
@@ -37,19 +37,19 @@ pub(super) type Item = (Offset, Bytes);
 
 /// Shows items.
 #[derive(Debug)]
-pub(super) struct Showing {
+pub(super) struct PublicationRenderer {
     driver: Driver,
     /// By the kind of their channel.
-    waiting: Shared<BTreeMap<&'static str, Vec<Waiting>>>,
+    waiting: Shared<BTreeMap<&'static str, Vec<PendingRender>>>,
 }
 
 /// Items of one channel that are to be shown together with those of others.
-struct Waiting {
+struct PendingRender {
     items: Vec<Item>,
     sender: oneshot::Sender<Vec<Publication>>,
 }
 
-impl Showing {
+impl PublicationRenderer {
     pub(super) fn new(driver: Driver) -> Self {
         Self { driver, waiting: Shared::default() }
     }
@@ -70,8 +70,8 @@ impl Showing {
         let (last_member, mut readers) = topic.reserve(items.last()?.0);
         readers.extend(owner);
         let mut own = retry(topic, || self.show_differing(channel, items, &readers)).await?;
-        let pushes = |shown: Vec<Publication>| -> Vec<Push> {
-            shown.into_iter().map(|it| Push::Item(it.line(&topic.name).into())).collect()
+        let pushes = |shown: Vec<Publication>| -> Vec<ChannelPush> {
+            shown.into_iter().map(|it| ChannelPush::Item(it.line(&topic.name).into())).collect()
         };
         let common = pushes(owner.and_then(|it| own.remove(&it)).unwrap_or(common));
         let own = own.into_iter().map(|(reader, shown)| (reader, pushes(shown))).collect();
@@ -100,7 +100,7 @@ impl Showing {
         items: &[Item],
     ) -> Option<Vec<Publication>> {
         let (sender, shown) = oneshot::channel();
-        let waiting = Waiting { items: items.to_vec(), sender };
+        let waiting = PendingRender { items: items.to_vec(), sender };
         let is_first = self.waiting.with(|all| {
             let all = all.entry(channel.name).or_default();
             all.push(waiting);
@@ -135,7 +135,7 @@ impl Showing {
         Ok(shown)
     }
 
-    async fn show_all(&self, channel: &ChannelType, all: Vec<Waiting>) {
+    async fn show_all(&self, channel: &ChannelType, all: Vec<PendingRender>) {
         let items: BTreeSet<&[u8]> =
             all.iter().flat_map(|it| &it.items).map(|(_, item)| &**item).collect();
         let items: Vec<&[u8]> = items.into_iter().collect();
@@ -194,7 +194,7 @@ where
     }
 }
 
-fn drive(caller: Caller, timeout: Duration) -> Drive {
+fn drive(caller: Caller, timeout: Duration) -> RequestScope {
     let (deadline, trace) = (Instant::now() + timeout, Trace::default());
-    Drive { caller, key: None, deadline, trace, is_counted: false }
+    RequestScope { caller, key: None, deadline, trace, is_counted: false }
 }

@@ -10,24 +10,24 @@ use tasks::Shared;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-use super::outbox::{End, Outbox, Push};
-use super::publication::Line;
+use super::outbox::{ChannelPush, OutboxClosed, SendQueue};
+use super::publication::EncodedPush;
 
 /// A channel with followers on this node.
 #[derive(Debug)]
 pub(super) struct Topic {
     /// What clients call it.
     pub(super) name: Arc<str>,
-    state: Shared<State>,
+    state: Shared<TopicState>,
     /// A follower has left.
     pub(super) left: Notify,
 }
 
 #[derive(Default)]
-struct State {
+struct TopicState {
     /// Members have got, or will get from their outbox, everything up to here.
     position: Option<Offset>,
-    members: BTreeMap<u64, Arc<Outbox>>,
+    members: BTreeMap<u64, Arc<SendQueue>>,
     /// The members that need authorization: when they last had it, and who they are.
     authorized: BTreeMap<u64, (Instant, Caller)>,
     /// The accounts of the members, where items depend on the reader.
@@ -41,14 +41,14 @@ struct State {
 
 /// A connection follows a channel until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Membership {
+pub(crate) struct TopicMembership {
     topic: Arc<Topic>,
     number: u64,
 }
 
 /// A connection that has joined, and when it learns from where on it gets items.
-pub(super) struct Joined {
-    pub(super) membership: Membership,
+pub(super) struct TopicJoin {
+    pub(super) membership: TopicMembership,
     pub(super) begins: oneshot::Receiver<Offset>,
 }
 
@@ -60,9 +60,9 @@ impl Topic {
     /// A connection joins; none if the topic is over.
     pub(super) fn join(
         self: &Arc<Self>,
-        outbox: &Arc<Outbox>,
+        outbox: &Arc<SendQueue>,
         reader: Option<Id>,
-    ) -> Option<Joined> {
+    ) -> Option<TopicJoin> {
         let (sender, begins) = oneshot::channel();
         let number = self.state.with(|state| {
             if state.is_over {
@@ -78,7 +78,7 @@ impl Topic {
             }
             Some(state.numbers)
         })?;
-        Some(Joined { membership: Membership { topic: Arc::clone(self), number }, begins })
+        Some(TopicJoin { membership: TopicMembership { topic: Arc::clone(self), number }, begins })
     }
 
     /// What comes now is behind this position.
@@ -93,7 +93,7 @@ impl Topic {
     }
 
     /// Hands the items up to a position to all members.
-    pub(super) fn publish(&self, pushes: &[Push], last: Offset) {
+    pub(super) fn publish(&self, pushes: &[ChannelPush], last: Offset) {
         self.state.with(|state| {
             for outbox in state.members.values() {
                 for push in pushes {
@@ -118,8 +118,8 @@ impl Topic {
     pub(super) fn publish_reserved(
         &self,
         last_member: u64,
-        common: &[Push],
-        own: &BTreeMap<Id, Vec<Push>>,
+        common: &[ChannelPush],
+        own: &BTreeMap<Id, Vec<ChannelPush>>,
     ) {
         self.state.with(|state| {
             for (number, outbox) in state.members.range(..=last_member) {
@@ -133,10 +133,10 @@ impl Topic {
 
     /// Hands the newest state to all members.
     pub(super) fn show(&self, state: &Value) {
-        let line = Arc::new(Line::state(&self.name, state));
+        let line = Arc::new(EncodedPush::state(&self.name, state));
         self.state.with(|it| {
             for outbox in it.members.values() {
-                outbox.push(Push::State(Arc::clone(&line)));
+                outbox.push(ChannelPush::State(Arc::clone(&line)));
             }
         });
     }
@@ -154,7 +154,7 @@ impl Topic {
             state.is_over = true;
             state.waiting.clear();
             for outbox in state.members.values() {
-                outbox.push(Push::Lost { channel: Arc::clone(&self.name) });
+                outbox.push(ChannelPush::Lost { channel: Arc::clone(&self.name) });
             }
         });
     }
@@ -169,7 +169,7 @@ impl Topic {
             }
             state.is_over = true;
             for outbox in state.members.values() {
-                outbox.end(End::Silent);
+                outbox.end(OutboxClosed::Silent);
             }
         });
     }
@@ -195,7 +195,7 @@ impl Topic {
 
     /// A member is no longer authorized: it is notified, and gets nothing more.
     pub(super) fn deny(&self, number: u64) {
-        let denied = Push::Denied { channel: Arc::clone(&self.name) };
+        let denied = ChannelPush::Denied { channel: Arc::clone(&self.name) };
         self.state.with(|state| state.remove(number, denied));
     }
 
@@ -206,7 +206,7 @@ impl Topic {
             let late = state.authorized.iter().filter(|(_, (at, _))| *at + ttl <= now);
             let late: Vec<u64> = late.map(|(number, _)| *number).collect();
             for number in late {
-                state.remove(number, Push::Lost { channel: Arc::clone(&self.name) });
+                state.remove(number, ChannelPush::Lost { channel: Arc::clone(&self.name) });
             }
         });
     }
@@ -225,8 +225,8 @@ impl Topic {
     }
 }
 
-impl State {
-    fn remove(&mut self, number: u64, last: Push) {
+impl TopicState {
+    fn remove(&mut self, number: u64, last: ChannelPush) {
         self.authorized.remove(&number);
         self.readers.remove(&number);
         if let Some(outbox) = self.members.remove(&number) {
@@ -235,7 +235,7 @@ impl State {
     }
 }
 
-impl Membership {
+impl TopicMembership {
     /// Makes it depend on the authorization of a caller. Yields the topic if reviews of it have to be started.
     pub(super) fn depend_on(&self, caller: Caller) -> Option<Arc<Topic>> {
         let was_reviewed = self.topic.state.with(|state| {
@@ -251,7 +251,7 @@ impl Membership {
     }
 }
 
-impl Drop for Membership {
+impl Drop for TopicMembership {
     fn drop(&mut self) {
         let is_empty = self.topic.state.with(|state| {
             state.members.remove(&self.number);
@@ -274,7 +274,7 @@ mod tests {
     async fn members_that_are_denied_or_unverified_get_nothing_more() {
         let (topic, ttl) = (Arc::new(Topic::new("c")), Duration::from_secs(5));
         let [kept, denied, unverified] = [1, 2, 3].map(|account| {
-            let outbox = Arc::new(Outbox::new(1_000));
+            let outbox = Arc::new(SendQueue::new(1_000));
             let membership = topic.join(&outbox, None).unwrap().membership;
             assert_eq!(membership.depend_on(Caller::Account(Id(account))).is_some(), account == 1);
             (membership, outbox)
@@ -284,8 +284,8 @@ mod tests {
         topic.deny(denied.0.number);
         topic.remove_unverified(ttl);
         topic.show(&Value::Null);
-        assert!(matches!(kept.1.take().await.unwrap()[..], [Push::State(_)]));
-        assert!(matches!(denied.1.take().await.unwrap()[..], [Push::Denied { .. }]));
-        assert!(matches!(unverified.1.take().await.unwrap()[..], [Push::Lost { .. }]));
+        assert!(matches!(kept.1.take().await.unwrap()[..], [ChannelPush::State(_)]));
+        assert!(matches!(denied.1.take().await.unwrap()[..], [ChannelPush::Denied { .. }]));
+        assert!(matches!(unverified.1.take().await.unwrap()[..], [ChannelPush::Lost { .. }]));
     }
 }

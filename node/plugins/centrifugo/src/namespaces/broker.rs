@@ -10,43 +10,46 @@ use base::realtime::api::{
 use entity::digest::{hex, sha256};
 use entity::operation::{Operating, Stop};
 use entity::{Caller, Offset};
-use gateway::driver::{Drive, Driver};
+use gateway::driver::{Driver, RequestScope};
 use gateway::idempotency::IdempotencyKey;
 use gateway::json;
 use gateway::middleware::Arrival;
 use serde_json::value::RawValue;
 
-use super::connections::Connections;
+use super::connections::ConnectionRegistry;
 use super::namespace::{Namespace, PRIVATE_PREFIX};
-use super::presence::{Presence, Tracker};
+use super::presence::{PresenceGuard, PresenceTracker};
 use super::settings::RealtimeSettings;
-use super::token::{Claims, TokenError};
+use super::token::{RealtimeClaims, TokenError};
 use crate::channels::codes::{
     Code, INTERNAL_ERROR, NO_JSON, NOT_AVAILABLE, PUBLICATION_TOO_LARGE, REPLY_TOO_LARGE,
 };
-use crate::channels::{Found, Hub, REPLY_BYTES_MAX, info_bytes};
+use crate::channels::{ChannelHub, REPLY_BYTES_MAX, ResolvedChannel, info_bytes};
 
 /// All channels in namespaces.
 #[derive(Debug)]
 pub(crate) struct Broker {
     pub(super) settings: RealtimeSettings,
-    pub(crate) connections: Connections,
+    pub(crate) connections: ConnectionRegistry,
     driver: Driver,
-    hub: Hub,
-    tracker: Tracker,
+    hub: ChannelHub,
+    tracker: PresenceTracker,
 }
 
 /// A channel in a namespace.
 #[derive(Clone, Debug)]
-pub(crate) struct Channel {
+pub(crate) struct NamespacedChannel {
     pub(crate) name: ChannelName,
     pub(crate) namespace: Arc<Namespace>,
 }
 
-impl Channel {
+impl NamespacedChannel {
     /// Its history, if it has one.
-    pub(crate) fn history(&self) -> Result<Found, Code> {
-        self.namespace.has_history().then(|| Found::publications(&self.name)).ok_or(NOT_AVAILABLE)
+    pub(crate) fn history(&self) -> Result<ResolvedChannel, Code> {
+        self.namespace
+            .has_history()
+            .then(|| ResolvedChannel::publications(&self.name))
+            .ok_or(NOT_AVAILABLE)
     }
 
     fn presence(&self) -> Result<&ChannelName, Code> {
@@ -56,9 +59,9 @@ impl Channel {
 
 impl Broker {
     /// Starts no task: each one begins with the first client that needs it.
-    pub(crate) fn new(settings: RealtimeSettings, driver: Driver, hub: Hub) -> Self {
-        let connections = Connections::new(driver.client.clone());
-        let tracker = Tracker::new(driver.clone(), settings.presence_ttl);
+    pub(crate) fn new(settings: RealtimeSettings, driver: Driver, hub: ChannelHub) -> Self {
+        let connections = ConnectionRegistry::new(driver.client.clone());
+        let tracker = PresenceTracker::new(driver.clone(), settings.presence_ttl);
         Self { settings, connections, driver, hub, tracker }
     }
 
@@ -78,19 +81,23 @@ impl Broker {
     }
 
     /// Verifies the subscription token of a channel; without a channel, a connection token.
-    pub(crate) fn verify(&self, token: &str, channel: Option<&str>) -> Result<Claims, TokenError> {
+    pub(crate) fn verify(
+        &self,
+        token: &str,
+        channel: Option<&str>,
+    ) -> Result<RealtimeClaims, TokenError> {
         let verifier = self.settings.verifier.as_ref().ok_or(TokenError::Invalid)?;
         verifier.verify(token, channel, self.driver.client.now())
     }
 
     /// The channel of a name; none if it is in no namespace, or belongs to a service.
-    pub(crate) fn find(&self, name: &str) -> Option<Channel> {
+    pub(crate) fn find(&self, name: &str) -> Option<NamespacedChannel> {
         let plain = name.strip_prefix(PRIVATE_PREFIX).unwrap_or(name);
         let namespace =
             self.settings.namespaces.get(plain.split_once(':').map_or("", |it| it.0))?;
         let is_name =
             (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.contains(char::is_control);
-        (is_name && !self.hub.has(name)).then(|| Channel {
+        (is_name && !self.hub.has(name)).then(|| NamespacedChannel {
             name: ChannelName(name.to_owned()),
             namespace: Arc::clone(namespace),
         })
@@ -99,7 +106,7 @@ impl Broker {
     /// Publishes. A repeat with the same key and channel yields the same offset, whatever its data are.
     pub(crate) async fn publish(
         &self,
-        channel: &Channel,
+        channel: &NamespacedChannel,
         publication: ChannelPublication,
         key: Option<&str>,
         arrival: Arrival,
@@ -122,7 +129,7 @@ impl Broker {
     /// Empties the history of a channel.
     pub(super) async fn remove_history(
         &self,
-        channel: &Channel,
+        channel: &NamespacedChannel,
         arrival: Arrival,
     ) -> Result<(), Code> {
         channel.history()?;
@@ -132,16 +139,16 @@ impl Broker {
     /// Enters a subscriber into the presence set of a channel.
     pub(crate) async fn enter(
         &self,
-        channel: &Channel,
+        channel: &NamespacedChannel,
         info: ClientInfo,
-    ) -> Result<Presence, Code> {
+    ) -> Result<PresenceGuard, Code> {
         self.tracker.enter(&channel.name, info).await.ok_or(INTERNAL_ERROR)
     }
 
     /// The subscribers of a channel, on all nodes.
     pub(crate) async fn presence(
         &self,
-        channel: &Channel,
+        channel: &NamespacedChannel,
         arrival: Arrival,
     ) -> Result<Vec<ClientInfo>, Code> {
         let name = channel.presence()?;
@@ -161,7 +168,7 @@ impl Broker {
     /// How many they are.
     pub(crate) async fn presence_stats(
         &self,
-        channel: &Channel,
+        channel: &NamespacedChannel,
         arrival: Arrival,
     ) -> Result<PresenceStats, Code> {
         let name = channel.presence()?;
@@ -174,7 +181,8 @@ impl Broker {
         key: Option<IdempotencyKey>,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Code> {
-        let drive = Drive { caller: Caller::Operator, key, deadline, trace, is_counted: false };
+        let drive =
+            RequestScope { caller: Caller::Operator, key, deadline, trace, is_counted: false };
         self.driver.run(&drive, operation).await.map_err(|problem| {
             tracing::debug!(%trace, problem.detail, "request to a channel failed");
             INTERNAL_ERROR

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use tasks::Shared;
 
 use crate::channels::codes::{Code, INTERNAL_ERROR};
-use crate::channels::{End, Outbox, Push};
+use crate::channels::{ChannelPush, OutboxClosed, SendQueue};
 
 /// The mailbox for orders. `/emulation` reaches only those whose names begin with the number of a node.
 const MAILBOX: &str = "orders";
@@ -28,25 +28,25 @@ const GONE_AFTER: Duration = Duration::from_secs(10);
 
 /// The connections of this node. Clones share state.
 #[derive(Clone, Debug)]
-pub(crate) struct Connections(Arc<Inner>);
+pub(crate) struct ConnectionRegistry(Arc<ConnectionRegistryInner>);
 
 #[derive(Debug)]
-struct Inner {
+struct ConnectionRegistryInner {
     client: Client,
     /// By user and client id.
-    all: Shared<BTreeMap<(String, Id), Entry>>,
+    all: Shared<BTreeMap<(String, Id), RegisteredConnection>>,
     listening: Once,
 }
 
-struct Entry {
-    outbox: Arc<Outbox>,
+struct RegisteredConnection {
+    outbox: Arc<SendQueue>,
     closed: Option<Arc<Close>>,
 }
 
 /// A connection takes orders until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Registration {
-    connections: Connections,
+pub(crate) struct ConnectionRegistration {
+    connections: ConnectionRegistry,
     key: (String, Id),
 }
 
@@ -76,13 +76,22 @@ pub(crate) struct Close {
     pub(crate) reason: String,
 }
 
-impl Connections {
+impl ConnectionRegistry {
     pub(super) fn new(client: Client) -> Self {
-        Self(Arc::new(Inner { client, all: Shared::default(), listening: Once::new() }))
+        Self(Arc::new(ConnectionRegistryInner {
+            client,
+            all: Shared::default(),
+            listening: Once::new(),
+        }))
     }
 
     /// Has a connection take orders.
-    pub(crate) fn register(&self, user: String, client: Id, outbox: &Arc<Outbox>) -> Registration {
+    pub(crate) fn register(
+        &self,
+        user: String,
+        client: Id,
+        outbox: &Arc<SendQueue>,
+    ) -> ConnectionRegistration {
         self.0.listening.call_once(|| {
             let connections = self.clone();
             self.0.client.supervisor().keep("disconnect-orders", move || {
@@ -91,9 +100,10 @@ impl Connections {
                 connections.clone().listen(mailbox)
             });
         });
-        let (key, entry) = ((user, client), Entry { outbox: Arc::clone(outbox), closed: None });
+        let (key, entry) =
+            ((user, client), RegisteredConnection { outbox: Arc::clone(outbox), closed: None });
         self.0.all.with(|all| all.insert(key.clone(), entry));
-        Registration { connections: self.clone(), key }
+        ConnectionRegistration { connections: self.clone(), key }
     }
 
     /// Sends an order to all nodes.
@@ -147,10 +157,12 @@ impl Connections {
                 match &effect {
                     Effect::Disconnect(close) => {
                         entry.closed = Some(Arc::clone(close));
-                        entry.outbox.end(End::Ordered);
+                        entry.outbox.end(OutboxClosed::Ordered);
                     }
                     Effect::Unsubscribe(channel) => {
-                        entry.outbox.push(Push::Unsubscribed { channel: Arc::clone(channel) });
+                        entry
+                            .outbox
+                            .push(ChannelPush::Unsubscribed { channel: Arc::clone(channel) });
                     }
                 }
             }
@@ -158,7 +170,7 @@ impl Connections {
     }
 }
 
-impl Registration {
+impl ConnectionRegistration {
     /// The user of the connection; empty if it is anonymous.
     pub(crate) fn user(&self) -> &str {
         &self.key.0
@@ -175,7 +187,7 @@ impl Registration {
     }
 }
 
-impl Drop for Registration {
+impl Drop for ConnectionRegistration {
     fn drop(&mut self) {
         self.connections.0.all.with(|all| all.remove(&self.key));
     }

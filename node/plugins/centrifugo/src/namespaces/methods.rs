@@ -13,13 +13,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 
-use super::broker::{Channel, json_line};
+use super::broker::{NamespacedChannel, json_line};
 use super::connections::{Close, Effect, Order};
 use crate::channels::codes::{
     BAD_FIELDS, Code, FORCE_DISCONNECT, METHOD_NOT_FOUND, NO_JSON, UNKNOWN_CHANNEL,
 };
-use crate::channels::{History, Position, presence_json};
-use crate::part::Realtime;
+use crate::channels::{ChannelHistoryQuery, ClientPosition, presence_json};
+use crate::part::RealtimeState;
 
 /// Channels of a broadcast that are published to at the same time.
 const AT_ONCE: usize = 64;
@@ -55,8 +55,8 @@ pub(super) type Outcome = Result<Box<RawValue>, Code>;
 
 /// A request that has shown the key.
 #[derive(Clone, Copy)]
-pub(super) struct Call<'a> {
-    pub(super) realtime: &'a Realtime,
+pub(super) struct ServerApiCall<'a> {
+    pub(super) realtime: &'a RealtimeState,
     pub(super) arrival: Arrival,
 }
 
@@ -98,7 +98,7 @@ struct Since {
     epoch: String,
 }
 
-impl Call<'_> {
+impl ServerApiCall<'_> {
     /// Runs a method with its fields, which are JSON.
     pub(super) async fn run(self, method: &str, fields: &[u8]) -> Outcome {
         if !METHODS.contains(&method) {
@@ -122,13 +122,13 @@ impl Call<'_> {
         }
     }
 
-    fn find(self, name: &str) -> Result<Channel, Code> {
+    fn find(self, name: &str) -> Result<NamespacedChannel, Code> {
         self.realtime.broker.find(name).ok_or(UNKNOWN_CHANNEL)
     }
 
     async fn publish(
         self,
-        channel: &Channel,
+        channel: &NamespacedChannel,
         publication: ChannelPublication,
         fields: &Fields,
     ) -> Outcome {
@@ -154,10 +154,10 @@ impl Call<'_> {
         Ok(raw(&BTreeMap::from([("responses", responses)])))
     }
 
-    async fn history(self, channel: &Channel, fields: Fields) -> Outcome {
-        let wanted = History {
+    async fn history(self, channel: &NamespacedChannel, fields: Fields) -> Outcome {
+        let wanted = ChannelHistoryQuery {
             limit: fields.limit.unwrap_or_default(),
-            since: fields.since.map(|it| Position::new(it.epoch, it.offset, 0)),
+            since: fields.since.map(|it| ClientPosition::new(it.epoch, it.offset, 0)),
             is_reverse: fields.reverse.unwrap_or_default(),
         };
         Ok(raw(&wanted.read(&self.realtime.hub, &channel.history()?).await?))

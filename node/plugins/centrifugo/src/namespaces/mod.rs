@@ -19,10 +19,10 @@ mod server_api;
 mod settings;
 mod token;
 
-pub(crate) use broker::{Broker, Channel, json_line};
-pub(crate) use connections::Registration;
-pub(crate) use namespace::{Action, Role};
-pub(crate) use presence::Presence;
+pub(crate) use broker::{Broker, NamespacedChannel, json_line};
+pub(crate) use connections::ConnectionRegistration;
+pub(crate) use namespace::{ChannelAction, ClientRole};
+pub(crate) use presence::PresenceGuard;
 pub(crate) use server_api::{LEGACY_API, SERVER_API, serve_api};
 pub(crate) use settings::RealtimeSettings;
-pub(crate) use token::{Claims, TokenError};
+pub(crate) use token::{RealtimeClaims, TokenError};

@@ -47,7 +47,7 @@ enum DeltaType {
 
 /// What a client has connected as.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Role {
+pub(crate) enum ClientRole {
     /// Without a token.
     Guest,
     /// With the token of an account.
@@ -60,7 +60,7 @@ pub(crate) enum Role {
 
 /// What a client wants of a channel.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Action {
+pub(crate) enum ChannelAction {
     /// Without a subscription token.
     Subscribe,
     Publish,
@@ -104,15 +104,26 @@ impl Namespace {
     }
 
     /// Whether a client may do something with a channel that it is subscribed to.
-    pub(crate) fn allows_subscriber(&self, action: Action, role: Role, user: &str) -> bool {
+    pub(crate) fn allows_subscriber(
+        &self,
+        action: ChannelAction,
+        role: ClientRole,
+        user: &str,
+    ) -> bool {
         let [for_anonymous, for_client, for_subscriber] = self.options(action);
-        role == Role::Operator
+        role == ClientRole::Operator
             || (for_client || for_subscriber) && (for_anonymous || self.knows(role, user))
     }
 
     /// Whether a client may do something with a channel that it is not subscribed to.
-    pub(crate) fn allows(&self, action: Action, role: Role, user: &str, channel: &str) -> bool {
-        if role == Role::Operator {
+    pub(crate) fn allows(
+        &self,
+        action: ChannelAction,
+        role: ClientRole,
+        user: &str,
+        channel: &str,
+    ) -> bool {
+        if role == ClientRole::Operator {
             return true;
         }
         if channel.starts_with(PRIVATE_PREFIX) {
@@ -122,34 +133,34 @@ impl Namespace {
         match channel.split_once('#').filter(|_| self.allow_user_limited_channels) {
             Some((_, users)) => {
                 let is_listed = self.knows(role, user) && users.split(',').any(|it| it == user);
-                is_listed && (for_client || action == Action::Subscribe)
+                is_listed && (for_client || action == ChannelAction::Subscribe)
             }
             None => for_client && (for_anonymous || self.knows(role, user)),
         }
     }
 
     /// Whether a client is not anonymous here.
-    fn knows(&self, role: Role, user: &str) -> bool {
-        !user.is_empty() && (role != Role::Account || self.allow_accounts)
+    fn knows(&self, role: ClientRole, user: &str) -> bool {
+        !user.is_empty() && (role != ClientRole::Account || self.allow_accounts)
     }
 
     /// Whether something is allowed for anonymous users, for clients, and for subscribers.
-    fn options(&self, action: Action) -> [bool; 3] {
+    fn options(&self, action: ChannelAction) -> [bool; 3] {
         match action {
-            Action::Subscribe => {
+            ChannelAction::Subscribe => {
                 [self.allow_subscribe_for_anonymous, self.allow_subscribe_for_client, false]
             }
-            Action::Publish => [
+            ChannelAction::Publish => [
                 self.allow_publish_for_anonymous,
                 self.allow_publish_for_client,
                 self.allow_publish_for_subscriber,
             ],
-            Action::History => [
+            ChannelAction::History => [
                 self.allow_history_for_anonymous,
                 self.allow_history_for_client,
                 self.allow_history_for_subscriber,
             ],
-            Action::Presence => [
+            ChannelAction::Presence => [
                 self.allow_presence_for_anonymous,
                 self.allow_presence_for_client,
                 self.allow_presence_for_subscriber,
@@ -160,8 +171,8 @@ impl Namespace {
 
 #[cfg(test)]
 mod tests {
-    use super::Action::{History, Publish, Subscribe};
-    use super::Role::{Account, External, Guest, Operator};
+    use super::ChannelAction::{History, Publish, Subscribe};
+    use super::ClientRole::{Account, External, Guest, Operator};
     use super::*;
 
     #[test]

@@ -12,7 +12,7 @@ use base::realtime::api::{
 };
 use cluster::request::Trace;
 use entity::Caller;
-use gateway::driver::{Drive, Driver};
+use gateway::driver::{Driver, RequestScope};
 use tasks::Shared;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep, timeout};
@@ -31,17 +31,17 @@ const UPDATE_BYTES: usize = 48_000;
 
 /// The subscribers of this node, by channel. Clones share state.
 #[derive(Clone, Debug)]
-pub(super) struct Tracker(Arc<Inner>);
+pub(super) struct PresenceTracker(Arc<PresenceTrackerInner>);
 
 #[derive(Debug)]
-struct Inner {
+struct PresenceTrackerInner {
     driver: Driver,
     ttl: Seconds,
-    channels: Shared<BTreeMap<ChannelName, Subscribers>>,
+    channels: Shared<BTreeMap<ChannelName, ChannelSubscribers>>,
 }
 
 #[derive(Default)]
-struct Subscribers {
+struct ChannelSubscribers {
     all: BTreeMap<u64, ClientInfo>,
     numbers: u64,
     /// Joins that are in no update yet.
@@ -55,23 +55,27 @@ struct Subscribers {
 
 /// A subscriber is present until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Presence {
-    tracker: Tracker,
+pub(crate) struct PresenceGuard {
+    tracker: PresenceTracker,
     channel: ChannelName,
     number: u64,
 }
 
-impl Tracker {
+impl PresenceTracker {
     pub(super) fn new(driver: Driver, ttl: Seconds) -> Self {
-        Self(Arc::new(Inner { driver, ttl, channels: Shared::default() }))
+        Self(Arc::new(PresenceTrackerInner { driver, ttl, channels: Shared::default() }))
     }
 
     /// Enters a subscriber, and waits until all nodes can see it. None if that takes too long.
-    pub(super) async fn enter(&self, channel: &ChannelName, info: ClientInfo) -> Option<Presence> {
+    pub(super) async fn enter(
+        &self,
+        channel: &ChannelName,
+        info: ClientInfo,
+    ) -> Option<PresenceGuard> {
         let (sender, entered) = oneshot::channel();
         let number =
             self.0.channels.with(|all| all.entry(channel.clone()).or_default().add(info, sender));
-        let presence = Presence { tracker: self.clone(), channel: channel.clone(), number };
+        let presence = PresenceGuard { tracker: self.clone(), channel: channel.clone(), number };
         if number == 1 {
             let (tracker, channel) = (self.clone(), channel.clone());
             let keep = move || tracker.clone().keep(channel.clone());
@@ -83,22 +87,22 @@ impl Tracker {
 
     /// Sends updates, as long as the channel has subscribers here.
     async fn keep(self, channel: ChannelName) {
-        let Inner { driver, ttl, .. } = &*self.0;
+        let PresenceTrackerInner { driver, ttl, .. } = &*self.0;
         let changed = self.with(&channel, |it| Arc::clone(&it.changed));
         // After a restart, the entries of the lease before expire by themselves.
-        self.with(&channel, Subscribers::start_over);
+        self.with(&channel, ChannelSubscribers::start_over);
         let (mut lease, mut sequence) = (driver.ports.id(), 1);
         while !self.forget_if_empty(&channel) {
             // Without a change it is time to renew the lease.
             timeout(Duration::from(*ttl) / 3, changed.notified()).await.ok();
-            let (left, joined) = self.with(&channel, Subscribers::take_changes);
+            let (left, joined) = self.with(&channel, ChannelSubscribers::take_changes);
             let update = UpdatePresence { lease, sequence, ttl_seconds: ttl.0, left, joined };
             if self.send(&channel, &update).await.is_ok() {
                 sequence += 1;
                 self.with(&channel, |it| it.confirm(&update.joined));
             } else {
                 (lease, sequence) = (driver.ports.id(), 1);
-                self.with(&channel, Subscribers::start_over);
+                self.with(&channel, ChannelSubscribers::start_over);
             }
         }
     }
@@ -108,8 +112,13 @@ impl Tracker {
         let begun = Instant::now();
         while begun.elapsed() < Duration::from(self.0.ttl) {
             let (deadline, trace) = (Instant::now() + UPDATE_MAX, Trace::default());
-            let drive =
-                Drive { caller: Caller::Operator, key: None, deadline, trace, is_counted: false };
+            let drive = RequestScope {
+                caller: Caller::Operator,
+                key: None,
+                deadline,
+                trace,
+                is_counted: false,
+            };
             match self.0.driver.run(&drive, |cx| cx.call(channel, update)).await {
                 Ok(outcome) => return outcome,
                 Err(problem) => tracing::debug!(problem.detail, "updating channel presence failed"),
@@ -121,19 +130,19 @@ impl Tracker {
 
     fn forget_if_empty(&self, channel: &ChannelName) -> bool {
         self.0.channels.with(|channels| {
-            let Subscribers { all, left, .. } = &channels[channel];
+            let ChannelSubscribers { all, left, .. } = &channels[channel];
             all.is_empty() && left.is_empty() && channels.remove(channel).is_some()
         })
     }
 
-    fn with<R>(&self, channel: &ChannelName, work: impl FnOnce(&mut Subscribers) -> R) -> R {
+    fn with<R>(&self, channel: &ChannelName, work: impl FnOnce(&mut ChannelSubscribers) -> R) -> R {
         self.0
             .channels
             .with(|all| work(all.get_mut(channel).expect("its task forgets it when it is empty")))
     }
 }
 
-impl Subscribers {
+impl ChannelSubscribers {
     fn add(&mut self, info: ClientInfo, entered: oneshot::Sender<()>) -> u64 {
         self.numbers += 1;
         self.all.insert(self.numbers, info);
@@ -182,7 +191,7 @@ impl Subscribers {
     }
 }
 
-impl Drop for Presence {
+impl Drop for PresenceGuard {
     fn drop(&mut self) {
         self.tracker.with(&self.channel, |it| it.remove(self.number));
     }

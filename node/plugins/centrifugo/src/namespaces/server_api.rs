@@ -19,9 +19,9 @@ use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::methods::{Call, named, outcome, raw};
+use super::methods::{ServerApiCall, named, outcome, raw};
 use crate::channels::codes::BAD_FIELDS;
-use crate::part::Realtime;
+use crate::part::RealtimeState;
 
 /// Serves all methods.
 pub(crate) const SERVER_API: Adapter =
@@ -73,7 +73,7 @@ struct LegacyCommand {
 }
 
 pub(crate) async fn serve_api(
-    realtime: Arc<Realtime>,
+    realtime: Arc<RealtimeState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -81,7 +81,7 @@ pub(crate) async fn serve_api(
     let key = key.ok_or_else(|| NOT_FOUND.because(NOTHING))?;
     let _pass = request.enter(Access::Operator, Credentials::Token(&key)).await?;
     let body = request.read_at_most(body, BODY_BYTES_MAX).await?;
-    let call = Call { realtime: &realtime, arrival: request.arrival };
+    let call = ServerApiCall { realtime: &realtime, arrival: request.arrival };
     let Some(method) = request.head.uri.path().strip_prefix("/api/") else {
         return Ok(respond(StatusCode::OK, legacy(call, &body).await?));
     };
@@ -126,7 +126,7 @@ fn given_key(request: &AdapterRequest) -> Option<String> {
 }
 
 /// Runs commands of the older form one after the other, and yields a line for each. None runs if one is malformed.
-async fn legacy(call: Call<'_>, body: &[u8]) -> Result<String, Problem> {
+async fn legacy(call: ServerApiCall<'_>, body: &[u8]) -> Result<String, Problem> {
     let wrong = || MALFORMED_JSON.because("Send objects with `method` and `params`, one a line.");
     let commands = serde_json::Deserializer::from_slice(body).into_iter::<LegacyCommand>();
     let commands = commands.collect::<Result<Vec<_>, _>>().ok();
@@ -146,7 +146,7 @@ async fn legacy(call: Call<'_>, body: &[u8]) -> Result<String, Problem> {
 }
 
 /// Runs commands one after the other. One that fails does not stop the rest.
-async fn batch(call: Call<'_>, body: &[u8]) -> Result<Box<RawValue>, Problem> {
+async fn batch(call: ServerApiCall<'_>, body: &[u8]) -> Result<Box<RawValue>, Problem> {
     let wrong = |_| MALFORMED_JSON.because("`commands` has to be a list of objects.");
     let Batch { commands, .. } = serde_json::from_slice(body).map_err(wrong)?;
     let mut replies = Vec::new();

@@ -9,7 +9,7 @@ use config::{Config, Section, SettingError};
 use serde::Deserialize;
 
 use super::namespace::Namespace;
-use super::token::Verifier;
+use super::token::RealtimeTokenVerifier;
 
 const REALTIME: Section = Section::table("realtime");
 const NAMESPACES: Section = Section::list("namespaces");
@@ -24,7 +24,7 @@ const PRESENCE_TTL_SECONDS_MIN: u32 = 3;
 #[derive(Debug, Default)]
 pub(crate) struct RealtimeSettings {
     pub(super) namespaces: BTreeMap<String, Arc<Namespace>>,
-    pub(super) verifier: Option<Verifier>,
+    pub(super) verifier: Option<RealtimeTokenVerifier>,
     pub(super) presence_ttl: Seconds,
     pub(super) expired_close_delay: Seconds,
     pub(super) websocket_compression: bool,
@@ -75,8 +75,9 @@ impl RealtimeSettings {
         if presence_ttl.0 < PRESENCE_TTL_SECONDS_MIN {
             return Err(format!("presence_ttl is at least \"{PRESENCE_TTL_SECONDS_MIN}s\""));
         }
-        let verifier = secret(&written.token_hmac_secret_file)?
-            .map(|it| Verifier::new(it.as_bytes(), written.token_audience, written.token_issuer));
+        let verifier = secret(&written.token_hmac_secret_file)?.map(|it| {
+            RealtimeTokenVerifier::new(it.as_bytes(), written.token_audience, written.token_issuer)
+        });
         Ok(Self {
             namespaces: BTreeMap::new(),
             verifier,

@@ -19,7 +19,7 @@ const TTL_MAX: Duration = Duration::from_hours(24 * 24);
 
 /// Verifies tokens.
 #[derive(Debug)]
-pub(crate) struct Verifier {
+pub(crate) struct RealtimeTokenVerifier {
     secret: Secret,
     /// Empty: any.
     audience: String,
@@ -29,7 +29,7 @@ pub(crate) struct Verifier {
 
 /// What a valid token says.
 #[derive(Debug)]
-pub(crate) struct Claims {
+pub(crate) struct RealtimeClaims {
     /// Empty for an anonymous one.
     pub(crate) user: String,
     /// JSON that other subscribers see.
@@ -78,7 +78,7 @@ struct Options {
     b64data: Value,
 }
 
-impl Verifier {
+impl RealtimeTokenVerifier {
     pub(super) fn new(secret: &[u8], audience: String, issuer: String) -> Self {
         Self { secret: Secret::new(secret), audience, issuer }
     }
@@ -89,7 +89,7 @@ impl Verifier {
         token: &str,
         channel: Option<&str>,
         now: Time,
-    ) -> Result<Claims, TokenError> {
+    ) -> Result<RealtimeClaims, TokenError> {
         let payload: Payload = self.secret.open(token).or(Err(TokenError::Invalid))?;
         let now = Duration::from_micros(now.micros()).as_secs_f64();
         let is_valid = self.is_addressed(&payload)
@@ -114,7 +114,7 @@ impl Verifier {
         let subscriptions = subs.map(|(channel, options)| Ok((channel, options.info()?)));
         let subscriptions = subscriptions.collect::<Result<_, _>>()?;
         let info = Options { info, b64info, r#override, ..Options::default() }.info()?;
-        Ok(Claims { user: sub.unwrap_or_default(), info, ttl_seconds, subscriptions })
+        Ok(RealtimeClaims { user: sub.unwrap_or_default(), info, ttl_seconds, subscriptions })
     }
 
     fn is_addressed(&self, Payload { aud, iss, .. }: &Payload) -> bool {
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn claims_decide_how_long_a_token_counts() {
-        let verifier = Verifier::new(b"secret", String::new(), String::new());
+        let verifier = RealtimeTokenVerifier::new(b"secret", String::new(), String::new());
         let cases = [
             (json!({}), None, Ok(None)),
             (json!({ "exp": 100.5 }), None, Ok(Some(1))),
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn channels_count_only_without_subs() {
-        let verifier = Verifier::new(b"secret", String::new(), String::new());
+        let verifier = RealtimeTokenVerifier::new(b"secret", String::new(), String::new());
         for (subs, expected) in [(json!({ "b": {} }), "b"), (json!({}), "a")] {
             let token = sign("HS256", b"secret", &json!({ "channels": ["a"], "subs": subs }));
             let claims = verifier.verify(&token, None, NOW).unwrap();
@@ -207,7 +207,7 @@ mod tests {
 
     #[test]
     fn signature_audience_and_issuer_have_to_be_right() {
-        let verifier = Verifier::new(b"secret", "us".to_owned(), "them".to_owned());
+        let verifier = RealtimeTokenVerifier::new(b"secret", "us".to_owned(), "them".to_owned());
         let cases = [
             ("HS256", "secret", json!("us"), "them", true),
             ("HS256", "secret", json!(["other", "us"]), "them", true),

@@ -12,35 +12,39 @@ use gateway::middleware::Arrival;
 use tokio::sync::oneshot;
 
 use super::command::{ChannelCommand, Subscribe};
-use super::grant::{Grant, verify};
+use super::grant::{SubscriptionGrant, verify};
 use super::identity::ends_at;
 use super::reply::{Reply, Subscribed, refused};
-use super::session::{Answered, Joined, Session};
-use super::subscription::{Held, Subscription, begin};
+use super::session::{CompletedRequest, RealtimeSession, SessionSubscribeResult};
+use super::subscription::{BufferedPushes, Subscription, begin};
 use super::upgrade::{PATH, RPCS_MAX, SUBSCRIPTIONS_MAX};
 use crate::channels::codes::{
     ALREADY_SUBSCRIBED, Code, LIMIT_EXCEEDED, NOT_AVAILABLE, PERMISSION_DENIED, TOO_MANY_REQUESTS,
     UNKNOWN_CHANNEL,
 };
-use crate::channels::{CHANNEL_BYTES_MAX, History};
-use crate::namespaces::{Action, Channel, json_line};
-use crate::part::Realtime;
+use crate::channels::{CHANNEL_BYTES_MAX, ChannelHistoryQuery};
+use crate::namespaces::{ChannelAction, NamespacedChannel, json_line};
+use crate::part::RealtimeState;
 
 /// What rate limits take a command about a channel for.
 const TARGET: Target<'_> = Target { method: "GET", path: PATH, handle: None };
 
 /// A command that is answered later.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ticket {
+pub(super) struct DeferredCommand {
     /// Names the reply.
     pub(super) id: u64,
     /// Of the command.
     pub(super) bytes: usize,
 }
 
-impl Session {
+impl RealtimeSession {
     /// Begins to follow a channel.
-    pub(super) fn subscribe(&mut self, ticket: Ticket, asked: Subscribe) -> Result<(), Code> {
+    pub(super) fn subscribe(
+        &mut self,
+        ticket: DeferredCommand,
+        asked: Subscribe,
+    ) -> Result<(), Code> {
         if asked.channel.is_empty() || asked.channel.len() > CHANNEL_BYTES_MAX {
             return Err(UNKNOWN_CHANNEL);
         }
@@ -53,14 +57,17 @@ impl Session {
         self.check_room()?;
         let broker = &self.realtime.broker;
         let found = self.identity.as_ref().zip(broker.find(&asked.channel));
-        let grant =
-            found.map(|(identity, it)| Grant::asked(broker, identity, it, &asked)).transpose()?;
+        let grant = found
+            .map(|(identity, it)| SubscriptionGrant::asked(broker, identity, it, &asked))
+            .transpose()?;
 
         self.joins += 1;
         let (Subscribe { channel, since, .. }, number) = (asked, self.joins);
-        self.subscriptions
-            .insert(channel.clone(), Subscription::Joining { number, held: Held::default() });
-        let joined = Joined { channel: channel.clone(), number, begun: None };
+        self.subscriptions.insert(
+            channel.clone(),
+            Subscription::Joining { number, held: BufferedPushes::default() },
+        );
+        let joined = SessionSubscribeResult { channel: channel.clone(), number, begun: None };
         let outbox = Arc::clone(&self.outbox);
         self.work(ticket, Some(joined), move |realtime, pass| async move {
             let (result, subscription) = if let Some(grant) = grant {
@@ -101,7 +108,7 @@ impl Session {
     /// Begins to serve another command about a channel.
     pub(super) fn ask(
         &mut self,
-        ticket: Ticket,
+        ticket: DeferredCommand,
         name: String,
         what: ChannelCommand,
     ) -> Result<(), Code> {
@@ -110,7 +117,8 @@ impl Session {
             ChannelCommand::History(wanted) => self.history(ticket, name, wanted),
             ChannelCommand::Publish(data) => self.publish(ticket, &name, &data),
             ChannelCommand::Presence | ChannelCommand::PresenceStats => {
-                let channel = self.permitted(&name, Action::Presence)?.ok_or(NOT_AVAILABLE)?;
+                let channel =
+                    self.permitted(&name, ChannelAction::Presence)?.ok_or(NOT_AVAILABLE)?;
                 let (id, arrival) = (ticket.id, Arrival::untraced(&self.realtime.gateway));
                 self.work(ticket, None, move |realtime, _| async move {
                     let reply = if what == ChannelCommand::Presence {
@@ -131,8 +139,13 @@ impl Session {
         }
     }
 
-    fn history(&mut self, ticket: Ticket, name: String, wanted: History) -> Result<(), Code> {
-        let in_namespace = self.permitted(&name, Action::History)?;
+    fn history(
+        &mut self,
+        ticket: DeferredCommand,
+        name: String,
+        wanted: ChannelHistoryQuery,
+    ) -> Result<(), Code> {
+        let in_namespace = self.permitted(&name, ChannelAction::History)?;
         self.work(ticket, None, move |realtime, pass| async move {
             let found = match in_namespace {
                 Some(channel) => channel.history()?,
@@ -146,8 +159,8 @@ impl Session {
         Ok(())
     }
 
-    fn publish(&mut self, ticket: Ticket, name: &str, data: &[u8]) -> Result<(), Code> {
-        let channel = self.permitted(name, Action::Publish)?.ok_or(NOT_AVAILABLE)?;
+    fn publish(&mut self, ticket: DeferredCommand, name: &str, data: &[u8]) -> Result<(), Code> {
+        let channel = self.permitted(name, ChannelAction::Publish)?.ok_or(NOT_AVAILABLE)?;
         let identity = self.identity.as_mut().ok_or(NOT_AVAILABLE)?;
         let chan_info = self.subscriptions.get(name).and_then(|it| it.extras()?.chan_info.clone());
         let publisher = Some(identity.client_info(chan_info));
@@ -176,7 +189,11 @@ impl Session {
     }
 
     /// The channel of a name, if the client may do this with it; none if it is in no namespace.
-    fn permitted(&self, name: &str, action: Action) -> Result<Option<Channel>, Code> {
+    fn permitted(
+        &self,
+        name: &str,
+        action: ChannelAction,
+    ) -> Result<Option<NamespacedChannel>, Code> {
         let Some((identity, channel)) = self.identity.as_ref().zip(self.realtime.broker.find(name))
         else {
             return Ok(None);
@@ -194,9 +211,13 @@ impl Session {
         if self.running.len() < RPCS_MAX { Ok(()) } else { Err(TOO_MANY_REQUESTS) }
     }
 
-    fn work<W, F>(&mut self, ticket: Ticket, joined: Option<Joined>, work: W)
-    where
-        W: FnOnce(Arc<Realtime>, Arc<Pass>) -> F + Send + 'static,
+    fn work<W, F>(
+        &mut self,
+        ticket: DeferredCommand,
+        joined: Option<SessionSubscribeResult>,
+        work: W,
+    ) where
+        W: FnOnce(Arc<RealtimeState>, Arc<Pass>) -> F + Send + 'static,
         F: Future<Output = Result<(Reply, Option<Subscription>), Code>> + Send + 'static,
     {
         let answering = self.answer(ticket, joined, work);
@@ -206,22 +227,24 @@ impl Session {
     /// Runs a command once the client is authenticated and its rate limits allow it.
     fn answer<W, F>(
         &mut self,
-        ticket: Ticket,
-        joined: Option<Joined>,
+        ticket: DeferredCommand,
+        joined: Option<SessionSubscribeResult>,
         work: W,
-    ) -> BoxFuture<'static, Answered>
+    ) -> BoxFuture<'static, CompletedRequest>
     where
-        W: FnOnce(Arc<Realtime>, Arc<Pass>) -> F + Send + 'static,
+        W: FnOnce(Arc<RealtimeState>, Arc<Pass>) -> F + Send + 'static,
         F: Future<Output = Result<(Reply, Option<Subscription>), Code>> + Send + 'static,
     {
-        let Ticket { id, bytes } = ticket;
+        let DeferredCommand { id, bytes } = ticket;
         let verified = self.client.as_mut().expect("it is connected").verified(&self.realtime);
         let (realtime, visitor) = (Arc::clone(&self.realtime), self.visitor.clone());
         self.running_bytes += bytes;
         Box::pin(async move {
             let caller = match verified.await {
                 Ok(caller) => caller,
-                Err(why) => return Answered { bytes, reply: Err(why.into()), joined: None },
+                Err(why) => {
+                    return CompletedRequest { bytes, reply: Err(why.into()), joined: None };
+                }
             };
             let (arrival, visitor) = (Arrival::untraced(&realtime.gateway), &visitor);
             let entry = Entry {
@@ -242,7 +265,11 @@ impl Session {
                 Err(_limit) => Err(TOO_MANY_REQUESTS),
             };
             let (reply, begun) = done.unwrap_or_else(|code| (refused(id, code), None));
-            Answered { bytes, reply: Ok(reply), joined: joined.map(|it| Joined { begun, ..it }) }
+            CompletedRequest {
+                bytes,
+                reply: Ok(reply),
+                joined: joined.map(|it| SessionSubscribeResult { begun, ..it }),
+            }
         })
     }
 }

@@ -11,14 +11,14 @@ use tokio::time::{Instant, timeout_at};
 
 use super::disconnect::{Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW, SILENT};
 use super::upgrade::TOKEN_VERIFIED;
-use crate::part::Realtime;
+use crate::part::RealtimeState;
 
 /// The authenticated caller, or why authentication failed.
-pub(super) type Verified = Result<Caller, Unverified>;
+pub(super) type Verified = Result<Caller, SocketAuthError>;
 
 /// Why a client could not be authenticated.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) enum Unverified {
+pub(super) enum SocketAuthError {
     /// The token is not valid, or not any more.
     Invalid,
     /// The session of the token has lasted as long as it may.
@@ -27,25 +27,25 @@ pub(super) enum Unverified {
     Later(Problem),
 }
 
-impl From<Unverified> for Disconnect {
-    fn from(why: Unverified) -> Self {
+impl From<SocketAuthError> for Disconnect {
+    fn from(why: SocketAuthError) -> Self {
         match why {
-            Unverified::Invalid => INVALID_TOKEN,
-            Unverified::Expired => EXPIRED,
-            Unverified::Later(_) => NOT_NOW,
+            SocketAuthError::Invalid => INVALID_TOKEN,
+            SocketAuthError::Expired => EXPIRED,
+            SocketAuthError::Later(_) => NOT_NOW,
         }
     }
 }
 
 /// A connected client, identified by its token.
-pub(super) struct Client {
+pub(super) struct SocketClient {
     pub(super) token: String,
     verified: Shared<BoxFuture<'static, Verified>>,
     begun: Instant,
 }
 
-impl Client {
-    pub(super) fn new(realtime: &Arc<Realtime>, token: String) -> Self {
+impl SocketClient {
+    pub(super) fn new(realtime: &Arc<RealtimeState>, token: String) -> Self {
         let verified = verify(Arc::clone(realtime), token.clone()).boxed().shared();
         Self { token, verified, begun: Instant::now() }
     }
@@ -54,7 +54,7 @@ impl Client {
     /// between share one verification.
     pub(super) fn verified(
         &mut self,
-        realtime: &Arc<Realtime>,
+        realtime: &Arc<RealtimeState>,
     ) -> Shared<BoxFuture<'static, Verified>> {
         let has_failed = matches!(self.verified.peek(), Some(Err(_)));
         if has_failed || self.begun.elapsed() > TOKEN_VERIFIED {
@@ -64,17 +64,17 @@ impl Client {
     }
 }
 
-async fn verify(realtime: Arc<Realtime>, token: String) -> Verified {
+async fn verify(realtime: Arc<RealtimeState>, token: String) -> Verified {
     if token.is_empty() {
         return Ok(Caller::Anyone);
     }
     let verified = realtime.gateway.authenticator.identify(&token, Trace::default());
     match timeout_at(Instant::now() + realtime.gateway.request_timeout, verified).await {
         Ok(Ok(caller)) => Ok(caller),
-        Ok(Err(problem)) if problem.class == TOKEN_INVALID => Err(Unverified::Invalid),
-        Ok(Err(problem)) if problem.class == TOKEN_EXPIRED => Err(Unverified::Expired),
-        Ok(Err(problem)) => Err(Unverified::Later(problem)),
-        Err(_late) => Err(Unverified::Later(
+        Ok(Err(problem)) if problem.class == TOKEN_INVALID => Err(SocketAuthError::Invalid),
+        Ok(Err(problem)) if problem.class == TOKEN_EXPIRED => Err(SocketAuthError::Expired),
+        Ok(Err(problem)) => Err(SocketAuthError::Later(problem)),
+        Err(_late) => Err(SocketAuthError::Later(
             NOT_READY.because("The token cannot be verified now. Try again."),
         )),
     }
@@ -85,7 +85,7 @@ async fn verify(realtime: Arc<Realtime>, token: String) -> Verified {
 /// # Errors
 ///
 /// Then they had better connect to another one.
-pub(super) fn is_of_use(realtime: &Realtime) -> Result<(), Disconnect> {
+pub(super) fn is_of_use(realtime: &RealtimeState) -> Result<(), Disconnect> {
     if realtime.gateway.client.node().is_alone() {
         probe::sometimes!(AloneReported);
         return Err(SILENT);

@@ -20,11 +20,11 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 use crate::channels::codes::{BAD_DATA, Code, NO_MAPS};
-use crate::channels::{History, Position};
+use crate::channels::{ChannelHistoryQuery, ClientPosition};
 
 /// A command from a client.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) enum Command {
+pub(super) enum ClientCommand {
     /// It is still there.
     Pong,
     /// Identifies the client.
@@ -34,7 +34,7 @@ pub(super) enum Command {
         /// Of an account's session, of the operator, or of the operator's back end; empty for a guest.
         token: String,
         /// What it has seen of the channels that the token names.
-        positions: BTreeMap<String, Position>,
+        positions: BTreeMap<String, ClientPosition>,
     },
     /// It wants the items of a channel from now on.
     Subscribe {
@@ -124,14 +124,14 @@ pub(super) struct Subscribe {
     /// Of the operator's back end; empty if there is none.
     pub(super) token: String,
     /// What it has seen before, if it wants what came since.
-    pub(super) since: Option<Position>,
-    pub(super) features: Features,
+    pub(super) since: Option<ClientPosition>,
+    pub(super) features: SubscribeFeatures,
 }
 
 /// What a subscriber asks of a channel in a namespace.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "the protocol has them")]
-pub(super) struct Features {
+pub(super) struct SubscribeFeatures {
     pub(super) positioned: bool,
     pub(super) recoverable: bool,
     pub(super) join_leave: bool,
@@ -142,7 +142,7 @@ pub(super) struct Features {
 /// What a client wants of a channel, subscribed or not.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum ChannelCommand {
-    History(History),
+    History(ChannelHistoryQuery),
     /// These data.
     Publish(Vec<u8>),
     Presence,
@@ -155,7 +155,7 @@ pub(super) const FOSSIL: &str = "fossil";
 /// The field of a request's data that makes repeats harmless, as the header `Idempotency-Key` does.
 pub(super) const KEY_FIELD: &str = "idempotency_key";
 
-impl Command {
+impl ClientCommand {
     /// Reads one line of JSON.
     pub(super) fn read(line: &[u8]) -> Result<Self, Problem> {
         let mut said = json::object(line)?;
@@ -201,7 +201,7 @@ impl Command {
             "refresh" => Self::Refresh { id, token },
             "sub_refresh" => Self::RefreshSubscription { id, channel, token },
             "subscribe" => {
-                let features = Features {
+                let features = SubscribeFeatures {
                     positioned: flag(&fields, "positioned"),
                     recoverable: flag(&fields, "recoverable"),
                     join_leave: flag(&fields, "join_leave"),
@@ -215,7 +215,8 @@ impl Command {
             "history" => {
                 let since = fields.get_mut("since").and_then(Value::as_object_mut).map(position);
                 let limit = fields.get("limit").and_then(Value::as_i64).unwrap_or_default();
-                let wanted = History { limit, since, is_reverse: flag(&fields, "reverse") };
+                let wanted =
+                    ChannelHistoryQuery { limit, since, is_reverse: flag(&fields, "reverse") };
                 Self::Channel { id, channel, what: ChannelCommand::History(wanted) }
             }
             "publish" => {
@@ -253,14 +254,14 @@ fn published(line: &[u8]) -> Vec<u8> {
 }
 
 /// What a client has seen, if it wants what came since.
-fn recovery(fields: &mut Map<String, Value>) -> Option<Position> {
+fn recovery(fields: &mut Map<String, Value>) -> Option<ClientPosition> {
     flag(fields, "recover").then(|| position(fields))
 }
 
-fn position(fields: &mut Map<String, Value>) -> Position {
+fn position(fields: &mut Map<String, Value>) -> ClientPosition {
     let offset = fields.get("offset").and_then(Value::as_u64).unwrap_or_default();
     let flag = fields.get("flag").and_then(Value::as_i64).unwrap_or_default();
-    Position::new(text(fields, "epoch"), offset, flag)
+    ClientPosition::new(text(fields, "epoch"), offset, flag)
 }
 
 fn flag(fields: &Map<String, Value>, name: &str) -> bool {
@@ -286,24 +287,25 @@ mod tests {
 
     #[test]
     fn commands_are_read() {
-        let rpc = |fields| Command::Rpc {
+        let rpc = |fields| ClientCommand::Rpc {
             id: 2,
             method: "M".to_owned(),
             data: RpcData { fields, custom: None },
         };
         let data = Map::from_iter([("a".to_owned(), Value::from(1))]);
-        let subscribe = |since| Command::Subscribe {
+        let subscribe = |since| ClientCommand::Subscribe {
             id: 3,
             asked: Subscribe { channel: "c".to_owned(), since, ..Subscribe::default() },
         };
-        let connect = |token: &str| Command::Connect {
+        let connect = |token: &str| ClientCommand::Connect {
             id: 1,
             token: token.to_owned(),
             positions: BTreeMap::new(),
         };
-        let position = |is_needed| Position { epoch: "e".to_owned(), offset: Offset(7), is_needed };
+        let position =
+            |is_needed| ClientPosition { epoch: "e".to_owned(), offset: Offset(7), is_needed };
         let cases = [
-            ("{}", Command::Pong),
+            ("{}", ClientCommand::Pong),
             (r#"{"id":1,"connect":{}}"#, connect("")),
             (r#"{"id":1,"connect":{"token":"t","name":"js"}}"#, connect("t")),
             (r#"{"id":2,"rpc":{"method":"M","data":{"a":1}}}"#, rpc(data)),
@@ -317,20 +319,24 @@ mod tests {
                 r#"{"id":3,"subscribe":{"channel":"c","recover":true,"offset":7,"epoch":"e","flag":3}}"#,
                 subscribe(Some(position(true))),
             ),
-            (r#"{"send":{"data":1}}"#, Command::Send),
+            (r#"{"send":{"data":1}}"#, ClientCommand::Send),
             (r#"{"id":3,"subscribe":{"channel":"c","type":0}}"#, subscribe(None)),
-            (r#"{"id":3,"publish":{"type":1}}"#, Command::Refused { id: 3, why: NO_MAPS }),
+            (r#"{"id":3,"publish":{"type":1}}"#, ClientCommand::Refused { id: 3, why: NO_MAPS }),
             (
                 r#"{"id":4,"presence":{"channel":"c"}}"#,
-                Command::Channel { id: 4, channel: "c".to_owned(), what: ChannelCommand::Presence },
+                ClientCommand::Channel {
+                    id: 4,
+                    channel: "c".to_owned(),
+                    what: ChannelCommand::Presence,
+                },
             ),
             (
                 r#"{"id":5,"rpc":{"method":"M","data":[]}}"#,
-                Command::Refused { id: 5, why: BAD_DATA },
+                ClientCommand::Refused { id: 5, why: BAD_DATA },
             ),
         ];
         for (line, expected) in cases {
-            assert_eq!(Command::read(line.as_bytes()), Ok(expected), "{line}");
+            assert_eq!(ClientCommand::read(line.as_bytes()), Ok(expected), "{line}");
         }
     }
 
@@ -345,9 +351,9 @@ mod tests {
             r#"{"send":{"data":1}}"#,
         ];
         fuzz::target("socket-command").seeds(seeds).run(|line| {
-            match Command::read(line) {
+            match ClientCommand::read(line) {
                 // The input of an operation survives a round trip through JSON.
-                Ok(Command::Rpc { data: RpcData { fields: data, .. }, .. }) => {
+                Ok(ClientCommand::Rpc { data: RpcData { fields: data, .. }, .. }) => {
                     let text = serde_json::to_vec(&data).expect("it was JSON");
                     assert_eq!(json::object(&text), Ok(data));
                 }
@@ -373,7 +379,7 @@ mod tests {
             r#"{"id":1,"id":2,"rpc":{"method":"M"}}"#,
         ];
         for line in lines {
-            assert!(Command::read(line.as_bytes()).is_err(), "{line}");
+            assert!(ClientCommand::read(line.as_bytes()).is_err(), "{line}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::error::Error as _;
 
 use tokio_tungstenite::tungstenite::error::{Error as Broken, ProtocolError};
 
-use crate::channels::End;
+use crate::channels::OutboxClosed;
 use crate::channels::codes::FORCE_DISCONNECT;
 
 /// Why a connection ends: a code that tells a client whether to come back (3000 to 3499) or not.
@@ -21,16 +21,16 @@ impl Disconnect {
     }
 
     /// How a connection ends to which nothing more comes from channels.
-    pub(super) fn when(end: End) -> Self {
-        probe::sometimes!(SlowSocketCut, end == End::Slow);
-        probe::sometimes!(SilentSocketEnded, end == End::Silent);
-        probe::sometimes!(RevokedSocketEnded, end == End::Revoked);
+    pub(super) fn when(end: OutboxClosed) -> Self {
+        probe::sometimes!(SlowSocketCut, end == OutboxClosed::Slow);
+        probe::sometimes!(SilentSocketEnded, end == OutboxClosed::Silent);
+        probe::sometimes!(RevokedSocketEnded, end == OutboxClosed::Revoked);
         match end {
-            End::Slow => SLOW,
-            End::Revoked => INVALID_TOKEN,
-            End::Expired => EXPIRED,
-            End::Silent => SILENT,
-            End::Ordered => Self::new(FORCE_DISCONNECT.0, FORCE_DISCONNECT.1),
+            OutboxClosed::Slow => SLOW,
+            OutboxClosed::Revoked => INVALID_TOKEN,
+            OutboxClosed::Expired => EXPIRED,
+            OutboxClosed::Silent => SILENT,
+            OutboxClosed::Ordered => Self::new(FORCE_DISCONNECT.0, FORCE_DISCONNECT.1),
         }
     }
 

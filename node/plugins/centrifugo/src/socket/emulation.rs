@@ -19,14 +19,14 @@ use serde_json::Value;
 
 use super::messages;
 use super::stream::{is_binary, read};
-use crate::part::Realtime;
+use crate::part::RealtimeState;
 
 /// Takes commands for a session.
 pub(crate) const EMULATION: Adapter =
     Adapter { name: "Emulation", method: MethodFilter::POST, path: "/emulation" };
 
 pub(crate) async fn emulate(
-    _: Arc<Realtime>,
+    _: Arc<RealtimeState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {

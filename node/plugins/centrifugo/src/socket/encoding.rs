@@ -2,14 +2,14 @@
 
 use entity::Problem;
 
-use super::command::Command;
+use super::command::ClientCommand;
 use super::protobuf;
 use super::reply::Reply;
-use crate::channels::Line;
+use crate::channels::EncodedPush;
 
 /// How a client and the server write to each other.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Encoding {
+pub(super) enum ProtocolEncoding {
     /// Objects of JSON, one a line.
     Json,
     /// Messages of Protobuf, each behind its length.
@@ -18,46 +18,46 @@ pub(super) enum Encoding {
 
 /// The commands of a frame, in order, each with the bytes that it takes. Behind one that is malformed there are none.
 #[derive(Debug)]
-pub(super) struct Commands<'a> {
-    encoding: Encoding,
+pub(super) struct FrameCommands<'a> {
+    encoding: ProtocolEncoding,
     rest: &'a [u8],
 }
 
 /// Replies that are sent to a client in one frame.
 #[derive(Debug, Eq, PartialEq)]
-pub(super) enum Frame {
+pub(super) enum ReplyFrame {
     /// JSON.
     Text(String),
     /// Protobuf.
     Binary(Vec<u8>),
 }
 
-impl Encoding {
+impl ProtocolEncoding {
     /// Reads a frame of a client.
-    pub(super) fn commands(self, frame: &[u8]) -> Commands<'_> {
-        Commands { encoding: self, rest: frame }
+    pub(super) fn commands(self, frame: &[u8]) -> FrameCommands<'_> {
+        FrameCommands { encoding: self, rest: frame }
     }
 
     /// Begins a frame for a client.
-    pub(super) fn frame(self) -> Frame {
+    pub(super) fn frame(self) -> ReplyFrame {
         match self {
-            Self::Json => Frame::Text(String::new()),
-            Self::Protobuf => Frame::Binary(Vec::new()),
+            Self::Json => ReplyFrame::Text(String::new()),
+            Self::Protobuf => ReplyFrame::Binary(Vec::new()),
         }
     }
 }
 
-impl Iterator for Commands<'_> {
-    type Item = Result<(Command, usize), Problem>;
+impl Iterator for FrameCommands<'_> {
+    type Item = Result<(ClientCommand, usize), Problem>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let read = match self.encoding {
-            Encoding::Json => {
+            ProtocolEncoding::Json => {
                 let line = line(&mut self.rest)?;
-                Command::read(line).map(|it| (it, line.len()))
+                ClientCommand::read(line).map(|it| (it, line.len()))
             }
-            Encoding::Protobuf if self.rest.is_empty() => return None,
-            Encoding::Protobuf => protobuf::read(&mut self.rest),
+            ProtocolEncoding::Protobuf if self.rest.is_empty() => return None,
+            ProtocolEncoding::Protobuf => protobuf::read(&mut self.rest),
         };
         if read.is_err() {
             self.rest = &[];
@@ -76,7 +76,7 @@ fn line<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     Some(line)
 }
 
-impl Frame {
+impl ReplyFrame {
     /// Adds a reply.
     pub(super) fn add(&mut self, reply: Reply) {
         match self {
@@ -89,7 +89,7 @@ impl Frame {
     }
 
     /// Adds a publication. All clients of a channel share what is written for it.
-    pub(super) fn publish(&mut self, line: &Line) {
+    pub(super) fn publish(&mut self, line: &EncodedPush) {
         match self {
             Self::Text(text) => {
                 next_line(text);

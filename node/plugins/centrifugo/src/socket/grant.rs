@@ -5,47 +5,49 @@ use std::sync::Arc;
 use base::realtime::api::ClientInfo;
 use tokio::time::Instant;
 
-use super::command::{Features, Subscribe};
-use super::identity::{Identity, ends_at};
+use super::command::{Subscribe, SubscribeFeatures};
+use super::identity::{ConnectionIdentity, ends_at};
 use super::reply::Subscribed;
 use super::subscription::{Subscription, begin};
 use crate::channels::codes::{Code, NO_FILTERS, PERMISSION_DENIED, TOKEN_EXPIRED};
-use crate::channels::{Found, Line, Membership, Outbox, Position};
-use crate::namespaces::{Action, Broker, Channel, Claims, Presence, TokenError};
-use crate::part::Realtime;
+use crate::channels::{ClientPosition, EncodedPush, ResolvedChannel, SendQueue, TopicMembership};
+use crate::namespaces::{
+    Broker, ChannelAction, NamespacedChannel, PresenceGuard, RealtimeClaims, TokenError,
+};
+use crate::part::RealtimeState;
 
 /// A subscription that a client may have.
-pub(super) struct Grant {
-    channel: Channel,
+pub(super) struct SubscriptionGrant {
+    channel: NamespacedChannel,
     info: ClientInfo,
     /// Besides those that the namespace forces.
-    features: Features,
+    features: SubscribeFeatures,
     ttl_seconds: Option<u32>,
     is_server_side: bool,
 }
 
 /// What a subscription in a namespace has beyond one to the channel of a service.
 #[derive(Debug)]
-pub(super) struct Extras {
+pub(super) struct NamespaceSubscription {
     pub(super) chan_info: Option<String>,
     /// When it ends unless its token is refreshed.
     pub(super) ends_at: Option<Instant>,
     /// Whether it has come with the connection token. The client begins it again only by reconnecting.
     pub(super) is_server_side: bool,
-    pub(super) joins_and_leaves: Option<Membership>,
+    pub(super) joins_and_leaves: Option<TopicMembership>,
     has_deltas: bool,
     /// The last publication, which the next patch is against.
-    base: Option<Arc<Line>>,
-    _presence: Option<Presence>,
+    base: Option<Arc<EncodedPush>>,
+    _presence: Option<PresenceGuard>,
 }
 
-impl Grant {
+impl SubscriptionGrant {
     /// For a channel that a connection token names.
-    pub(super) fn server_side(channel: Channel, info: ClientInfo) -> Self {
+    pub(super) fn server_side(channel: NamespacedChannel, info: ClientInfo) -> Self {
         Self {
             channel,
             info,
-            features: Features::default(),
+            features: SubscribeFeatures::default(),
             ttl_seconds: None,
             is_server_side: true,
         }
@@ -54,8 +56,8 @@ impl Grant {
     /// For a client that subscribes.
     pub(super) fn asked(
         broker: &Broker,
-        identity: &Identity,
-        channel: Channel,
+        identity: &ConnectionIdentity,
+        channel: NamespacedChannel,
         asked: &Subscribe,
     ) -> Result<Self, Code> {
         let (namespace, role, user) =
@@ -63,7 +65,7 @@ impl Grant {
         let (chan_info, ttl_seconds) = if !asked.token.is_empty() {
             let claims = verify(broker, identity, &asked.channel, &asked.token)?;
             (claims.info, claims.ttl_seconds)
-        } else if namespace.allows(Action::Subscribe, role, user, &asked.channel) {
+        } else if namespace.allows(ChannelAction::Subscribe, role, user, &asked.channel) {
             (None, None)
         } else {
             return Err(PERMISSION_DENIED);
@@ -76,10 +78,12 @@ impl Grant {
         let reads_history = !namespace.force_recovery
             && (features.recoverable || features.positioned && !namespace.force_positioning);
         let reads_presence = features.join_leave && !namespace.force_push_join_leave;
-        if reads_history && !may(Action::History) || reads_presence && !may(Action::Presence) {
+        if reads_history && !may(ChannelAction::History)
+            || reads_presence && !may(ChannelAction::Presence)
+        {
             return Err(PERMISSION_DENIED);
         }
-        features.recoverable |= asked.since.is_some() && may(Action::History);
+        features.recoverable |= asked.since.is_some() && may(ChannelAction::History);
         let info = identity.client_info(chan_info);
         Ok(Self { channel, info, features, ttl_seconds, is_server_side: false })
     }
@@ -87,12 +91,12 @@ impl Grant {
     /// Follows the channel, recovers what was missed, and enters the subscriber into the presence set.
     pub(super) async fn begin(
         self,
-        realtime: &Realtime,
-        outbox: &Arc<Outbox>,
-        since: Option<Position>,
+        realtime: &RealtimeState,
+        outbox: &Arc<SendQueue>,
+        since: Option<ClientPosition>,
     ) -> Result<(Subscribed, Subscription), Code> {
         let Self { channel, info, features, ttl_seconds, is_server_side } = self;
-        let (Channel { name, namespace }, hub) = (&channel, &realtime.hub);
+        let (NamespacedChannel { name, namespace }, hub) = (&channel, &realtime.hub);
         let is_recoverable =
             namespace.force_recovery || features.recoverable && namespace.has_history();
         let is_positioned =
@@ -100,10 +104,12 @@ impl Grant {
         let has_deltas = features.delta && namespace.has_deltas();
 
         let since = since.filter(|_| is_recoverable);
-        let begun = begin(hub, &name.0, &Found::publications(name), outbox, since).await?;
+        let begun =
+            begin(hub, &name.0, &ResolvedChannel::publications(name), outbox, since).await?;
         let mut joins_and_leaves = None;
         if namespace.join_leave && (features.join_leave || namespace.force_push_join_leave) {
-            let followed = hub.follow(&name.0, &Found::joins_and_leaves(name), outbox).await?;
+            let followed =
+                hub.follow(&name.0, &ResolvedChannel::joins_and_leaves(name), outbox).await?;
             joins_and_leaves = Some(followed.membership);
         }
         let (chan_info, mut presence) = (info.chan_info.clone(), None);
@@ -112,7 +118,7 @@ impl Grant {
         }
 
         let ends_at = ends_at(realtime, ttl_seconds);
-        let extras = Extras {
+        let extras = NamespaceSubscription {
             chan_info,
             ends_at,
             is_server_side,
@@ -131,9 +137,9 @@ impl Grant {
     }
 }
 
-impl Extras {
+impl NamespaceSubscription {
     /// The next publication as this subscriber gets it.
-    pub(super) fn encode(&mut self, line: Arc<Line>) -> Arc<Line> {
+    pub(super) fn encode(&mut self, line: Arc<EncodedPush>) -> Arc<EncodedPush> {
         if !self.has_deltas {
             return line;
         }
@@ -146,10 +152,10 @@ impl Extras {
 /// Verifies a subscription token, which has to be for this user and this channel.
 pub(super) fn verify(
     broker: &Broker,
-    identity: &Identity,
+    identity: &ConnectionIdentity,
     channel: &str,
     token: &str,
-) -> Result<Claims, Code> {
+) -> Result<RealtimeClaims, Code> {
     match broker.verify(token, Some(channel)) {
         Ok(claims) if claims.user == identity.registration.user() => Ok(claims),
         Ok(_) | Err(TokenError::Invalid) => Err(PERMISSION_DENIED),

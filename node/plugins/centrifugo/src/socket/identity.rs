@@ -12,27 +12,27 @@ use gateway::keys::key_id;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::client::{Client, Unverified};
+use super::client::{SocketAuthError, SocketClient};
 use super::disconnect::{
     BAD_REQUEST, CHANNEL_LIMIT, Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW, OTHER_CHANNELS,
 };
-use super::encoding::Frame;
-use super::grant::Grant;
+use super::encoding::ReplyFrame;
+use super::grant::SubscriptionGrant;
 use super::reply::{Connected, Reply, refused};
-use super::session::Session;
+use super::session::RealtimeSession;
 use super::upgrade::SUBSCRIPTIONS_MAX;
-use crate::channels::Position;
+use crate::channels::ClientPosition;
 use crate::channels::codes::{SUBSCRIPTION_EXPIRED, TOKEN_EXPIRED, UNKNOWN_CHANNEL};
-use crate::namespaces::{Claims, Registration, Role, TokenError};
-use crate::part::Realtime;
+use crate::namespaces::{ClientRole, ConnectionRegistration, RealtimeClaims, TokenError};
+use crate::part::RealtimeState;
 
 /// How long before its token expires a user is asked for the next one.
 const REFRESH_LEAD: Duration = Duration::from_secs(30);
 
 /// A connection, as channels in namespaces and the server API know it.
-pub(super) struct Identity {
-    pub(super) registration: Registration,
-    pub(super) role: Role,
+pub(super) struct ConnectionIdentity {
+    pub(super) registration: ConnectionRegistration,
+    pub(super) role: ClientRole,
     info: Option<String>,
     /// When the connection ends unless its token is refreshed.
     ends_at: Option<Instant>,
@@ -42,7 +42,7 @@ pub(super) struct Identity {
     pub(super) publishing: Option<oneshot::Receiver<()>>,
 }
 
-impl Identity {
+impl ConnectionIdentity {
     /// The connection as other subscribers see it.
     pub(super) fn client_info(&self, chan_info: Option<String>) -> ClientInfo {
         let (client, user) = (self.registration.client(), self.registration.user().to_owned());
@@ -51,12 +51,12 @@ impl Identity {
 }
 
 /// When what a token allows ends, if it is not refreshed.
-pub(super) fn ends_at(realtime: &Realtime, ttl_seconds: Option<u32>) -> Option<Instant> {
+pub(super) fn ends_at(realtime: &RealtimeState, ttl_seconds: Option<u32>) -> Option<Instant> {
     ttl_seconds.map(|it| Instant::now() + Duration::from_secs(it.into()) + realtime.broker.grace())
 }
 
 /// Seconds until a client should send `refresh`, if its token expires soon. The tokens of users have no grace period.
-async fn refresh_in(realtime: &Realtime, token: &str) -> Option<u32> {
+async fn refresh_in(realtime: &RealtimeState, token: &str) -> Option<u32> {
     let gateway = &realtime.gateway;
     let left = gateway.authenticator.expiry(token).await?.since(gateway.client.now());
     let seconds = left.saturating_sub(REFRESH_LEAD).max(left / 2).as_secs().max(1);
@@ -64,13 +64,13 @@ async fn refresh_in(realtime: &Realtime, token: &str) -> Option<u32> {
     u32::try_from(seconds).ok().filter(|_| left <= SHORT_TTL_MAX + REFRESH_LEAD)
 }
 
-impl Session {
+impl RealtimeSession {
     /// Handles `connect`: the client's token, and its positions in the channels that the token names.
     pub(super) async fn connect(
         &mut self,
         id: u64,
         token: String,
-        positions: BTreeMap<String, Position>,
+        positions: BTreeMap<String, ClientPosition>,
     ) -> Result<Reply, Disconnect> {
         if self.client.is_some() {
             return Err(BAD_REQUEST);
@@ -88,12 +88,14 @@ impl Session {
         // A page cannot read its cookie, so it has no token to refresh with.
         let can_refresh = cookie.is_none();
         let token = cookie.unwrap_or(token);
-        let mut client = Client::new(&self.realtime, token.clone());
+        let mut client = SocketClient::new(&self.realtime, token.clone());
         let (role, user) = match client.verified(&self.realtime).await {
-            Ok(Caller::Account(account)) => (Role::Account, account.to_string()),
-            Ok(Caller::Operator) => (Role::Operator, String::new()),
-            Ok(Caller::Anyone | Caller::Entity(_) | Caller::Itself) => (Role::Guest, String::new()),
-            Err(Unverified::Expired) => return Ok(refused(id, TOKEN_EXPIRED)),
+            Ok(Caller::Account(account)) => (ClientRole::Account, account.to_string()),
+            Ok(Caller::Operator) => (ClientRole::Operator, String::new()),
+            Ok(Caller::Anyone | Caller::Entity(_) | Caller::Itself) => {
+                (ClientRole::Guest, String::new())
+            }
+            Err(SocketAuthError::Expired) => return Ok(refused(id, TOKEN_EXPIRED)),
             Err(why) => return Err(why.into()),
         };
         self.watch(&token);
@@ -109,10 +111,10 @@ impl Session {
     async fn connect_external(
         &mut self,
         id: u64,
-        claims: Claims,
-        mut positions: BTreeMap<String, Position>,
+        claims: RealtimeClaims,
+        mut positions: BTreeMap<String, ClientPosition>,
     ) -> Result<Reply, Disconnect> {
-        let Claims { user, info, ttl_seconds, subscriptions } = claims;
+        let RealtimeClaims { user, info, ttl_seconds, subscriptions } = claims;
         if subscriptions.len() > SUBSCRIPTIONS_MAX {
             return Err(CHANNEL_LIMIT);
         }
@@ -123,17 +125,17 @@ impl Session {
         };
 
         let mut result =
-            Connected { ttl_seconds, ..self.admit(Client::new(&realtime, String::new())) };
+            Connected { ttl_seconds, ..self.admit(SocketClient::new(&realtime, String::new())) };
         let ends_at = ends_at(&realtime, ttl_seconds);
-        let identity = Identity {
+        let identity = ConnectionIdentity {
             info,
             ends_at,
             due_at: ends_at,
-            ..self.register(Role::External, user, result.client)
+            ..self.register(ClientRole::External, user, result.client)
         };
         let mut beginning = Vec::new();
         for (channel, (name, info)) in channels.into_iter().zip(&subscriptions) {
-            let grant = Grant::server_side(channel, identity.client_info(info.clone()));
+            let grant = SubscriptionGrant::server_side(channel, identity.client_info(info.clone()));
             beginning.push(grant.begin(&realtime, &self.outbox, positions.remove(name)));
         }
         let begun = try_join_all(beginning).await.map_err(|_code| NOT_NOW)?;
@@ -145,7 +147,7 @@ impl Session {
         Ok(Reply::Connected { id, result: Box::new(result) })
     }
 
-    fn admit(&mut self, client: Client) -> Connected {
+    fn admit(&mut self, client: SocketClient) -> Connected {
         self.client = Some(client);
         self.heartbeat.connected();
         let way = self.realtime.gateway.client.router();
@@ -159,15 +161,23 @@ impl Session {
         }
     }
 
-    fn register(&self, role: Role, user: String, client: Id) -> Identity {
+    fn register(&self, role: ClientRole, user: String, client: Id) -> ConnectionIdentity {
         let registration = self.realtime.broker.connections.register(user, client, &self.outbox);
-        Identity { registration, role, info: None, ends_at: None, due_at: None, publishing: None }
+        ConnectionIdentity {
+            registration,
+            role,
+            info: None,
+            ends_at: None,
+            due_at: None,
+            publishing: None,
+        }
     }
 
     /// The client has another token of the same user.
     pub(super) async fn refresh(&mut self, id: u64, token: String) -> Result<Reply, Disconnect> {
-        if let Some(identity) = self.identity.as_mut().filter(|it| it.role == Role::External) {
-            let Claims { ttl_seconds, subscriptions, .. } =
+        if let Some(identity) = self.identity.as_mut().filter(|it| it.role == ClientRole::External)
+        {
+            let RealtimeClaims { ttl_seconds, subscriptions, .. } =
                 match self.realtime.broker.verify(&token, None) {
                     Ok(claims) if claims.user == identity.registration.user() => claims,
                     Ok(_) | Err(TokenError::Invalid) => return Err(INVALID_TOKEN),
@@ -190,7 +200,7 @@ impl Session {
             return Err(INVALID_TOKEN);
         }
         let before = before.verified(&self.realtime).await?;
-        let mut client = Client::new(&self.realtime, token.clone());
+        let mut client = SocketClient::new(&self.realtime, token.clone());
         if client.verified(&self.realtime).await? != before {
             return Err(INVALID_TOKEN);
         }
@@ -215,7 +225,7 @@ impl Session {
     }
 
     /// Ends the subscriptions, or the connection, whose tokens were not refreshed in time.
-    pub(super) fn expire(&mut self, replies: &mut Frame) -> Result<(), Disconnect> {
+    pub(super) fn expire(&mut self, replies: &mut ReplyFrame) -> Result<(), Disconnect> {
         let is_over = |end: Option<Instant>| end.is_some_and(|it| it <= Instant::now());
         if self.identity.as_ref().is_some_and(|it| is_over(it.ends_at)) {
             return Err(EXPIRED);

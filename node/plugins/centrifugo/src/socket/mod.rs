@@ -45,4 +45,4 @@ mod wire;
 pub(crate) use emulation::{EMULATION, emulate};
 pub(crate) use stream::{HTTP_STREAM, SSE, http_stream, server_sent_events};
 pub(crate) use upgrade::{PATH, upgrade};
-pub(crate) use watchlist::Watchlist;
+pub(crate) use watchlist::RevocationWatcher;

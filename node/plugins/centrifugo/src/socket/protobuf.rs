@@ -7,7 +7,7 @@ use gateway::problem::MALFORMED_PROTOBUF;
 use prost::{Message, decode_length_delimiter};
 use serde_json::value::RawValue;
 
-use super::command::{self, ChannelCommand, Command, FOSSIL, Features, RpcData};
+use super::command::{self, ChannelCommand, ClientCommand, FOSSIL, RpcData, SubscribeFeatures};
 use super::disconnect;
 use super::messages::{
     Channel, ClientInfo, Command as Said, Connect, Connected, Disconnect, Empty, Error, History,
@@ -18,10 +18,10 @@ use super::messages::{
 use super::reply::{self, Reply, VERSION};
 use super::upgrade::PING_PERIOD;
 use crate::channels::codes::{BAD_DATA, NO_MAPS};
-use crate::channels::{self, Content, HistoryPage, Line, Position};
+use crate::channels::{self, ClientPosition, EncodedPush, HistoryPage, PushContent};
 
 /// Takes a command from the front of a frame. Yields it with the bytes that it takes.
-pub(super) fn read(rest: &mut &[u8]) -> Result<(Command, usize), Problem> {
+pub(super) fn read(rest: &mut &[u8]) -> Result<(ClientCommand, usize), Problem> {
     let wrong =
         |_| MALFORMED_PROTOBUF.because("A command is a message of Protobuf behind its length.");
     let length = decode_length_delimiter(&mut *rest).map_err(wrong)?;
@@ -34,13 +34,13 @@ pub(super) fn read(rest: &mut &[u8]) -> Result<(Command, usize), Problem> {
 }
 
 /// What a message says. Of several commands in one it is the first.
-fn command(said: Said) -> Result<Command, Problem> {
+fn command(said: Said) -> Result<ClientCommand, Problem> {
     let id = said.id;
     if said == Said::default() {
-        return Ok(Command::Pong);
+        return Ok(ClientCommand::Pong);
     }
     if said.send.is_some() {
-        return Ok(Command::Send);
+        return Ok(ClientCommand::Send);
     }
     if id == 0 {
         return Err(MALFORMED_PROTOBUF.because("A command needs an id above 0."));
@@ -49,39 +49,43 @@ fn command(said: Said) -> Result<Command, Problem> {
         || said.publish.as_ref().is_some_and(|it| it.kind != 0)
         || said.sub_refresh.as_ref().is_some_and(|it| it.kind != 0);
     if has_type {
-        return Ok(Command::Refused { id, why: NO_MAPS });
+        return Ok(ClientCommand::Refused { id, why: NO_MAPS });
     }
     Ok(if let Some(Connect { token, subs }) = said.connect {
         let positions = subs.into_iter().filter_map(|(name, it)| Some((name, asked(it).since?)));
-        Command::Connect { id, token, positions: positions.collect() }
+        ClientCommand::Connect { id, token, positions: positions.collect() }
     } else if let Some(subscribe) = said.subscribe {
-        Command::Subscribe { id, asked: asked(subscribe) }
+        ClientCommand::Subscribe { id, asked: asked(subscribe) }
     } else if let Some(Channel { channel }) = said.unsubscribe {
-        Command::Unsubscribe { id, channel }
+        ClientCommand::Unsubscribe { id, channel }
     } else if let Some(Publish { channel, data, .. }) = said.publish {
-        Command::Channel { id, channel, what: ChannelCommand::Publish(data) }
+        ClientCommand::Channel { id, channel, what: ChannelCommand::Publish(data) }
     } else if let Some(Channel { channel }) = said.presence {
-        Command::Channel { id, channel, what: ChannelCommand::Presence }
+        ClientCommand::Channel { id, channel, what: ChannelCommand::Presence }
     } else if let Some(Channel { channel }) = said.presence_stats {
-        Command::Channel { id, channel, what: ChannelCommand::PresenceStats }
+        ClientCommand::Channel { id, channel, what: ChannelCommand::PresenceStats }
     } else if let Some(History { channel, limit, since, reverse }) = said.history {
-        let since = since.map(|StreamPosition { offset, epoch }| Position::new(epoch, offset, 0));
-        let wanted = channels::History { limit: limit.into(), since, is_reverse: reverse };
-        Command::Channel { id, channel, what: ChannelCommand::History(wanted) }
+        let since =
+            since.map(|StreamPosition { offset, epoch }| ClientPosition::new(epoch, offset, 0));
+        let wanted =
+            channels::ChannelHistoryQuery { limit: limit.into(), since, is_reverse: reverse };
+        ClientCommand::Channel { id, channel, what: ChannelCommand::History(wanted) }
     } else if said.ping.is_some() {
-        Command::Ping { id }
+        ClientCommand::Ping { id }
     } else if let Some(Rpc { data, method }) = said.rpc {
         match &*data {
-            b"" | b"null" => Command::Rpc { id, method, data: RpcData::default() },
+            b"" | b"null" => ClientCommand::Rpc { id, method, data: RpcData::default() },
             data => match json::object(data) {
-                Ok(fields) => Command::Rpc { id, method, data: RpcData::of(fields, data, &[]) },
-                Err(_no_object) => Command::Refused { id, why: BAD_DATA },
+                Ok(fields) => {
+                    ClientCommand::Rpc { id, method, data: RpcData::of(fields, data, &[]) }
+                }
+                Err(_no_object) => ClientCommand::Refused { id, why: BAD_DATA },
             },
         }
     } else if let Some(Token { token }) = said.refresh {
-        Command::Refresh { id, token }
+        ClientCommand::Refresh { id, token }
     } else if let Some(SubRefresh { channel, token, .. }) = said.sub_refresh {
-        Command::RefreshSubscription { id, channel, token }
+        ClientCommand::RefreshSubscription { id, channel, token }
     } else {
         return Err(MALFORMED_PROTOBUF.because("There is no such command."));
     })
@@ -90,8 +94,8 @@ fn command(said: Said) -> Result<Command, Problem> {
 fn asked(it: Subscribe) -> command::Subscribe {
     let Subscribe { channel, token, epoch, positioned, recoverable, join_leave, .. } = it;
     let (delta, filter) = (it.delta == FOSSIL, it.tf.is_some());
-    let features = Features { positioned, recoverable, join_leave, delta, filter };
-    let since = it.recover.then(|| Position::new(epoch, it.offset, it.flag));
+    let features = SubscribeFeatures { positioned, recoverable, join_leave, delta, filter };
+    let since = it.recover.then(|| ClientPosition::new(epoch, it.offset, it.flag));
     command::Subscribe { channel, token, since, features }
 }
 
@@ -102,12 +106,12 @@ pub(super) fn write(reply: Reply, frame: &mut Vec<u8>) {
 }
 
 /// The push of a line.
-pub(super) fn push(line: &Line) -> Vec<u8> {
+pub(super) fn push(line: &EncodedPush) -> Vec<u8> {
     let mut push = Push { channel: line.channel.to_string(), ..Push::default() };
     let about = |it| Some(JoinOrLeave { info: Some(client_info(it)) });
     match &line.content {
-        Content::Publication(it) => push.publication = Some(publication(it)),
-        Content::Presence(change) => match &**change {
+        PushContent::Publication(it) => push.publication = Some(publication(it)),
+        PushContent::Presence(change) => match &**change {
             api::JoinOrLeave::Join(it) => push.join = about(it),
             api::JoinOrLeave::Leave(it) => push.leave = about(it),
         },
@@ -236,7 +240,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::socket::encoding::Encoding;
+    use crate::socket::encoding::ProtocolEncoding;
     use crate::socket::reply::refused;
 
     /// Bytes from hexadecimal digits.
@@ -246,7 +250,7 @@ mod tests {
     }
 
     /// Everything that is said in a frame.
-    fn commands(frame: &[u8]) -> Vec<Command> {
+    fn commands(frame: &[u8]) -> Vec<ClientCommand> {
         let (mut rest, mut all) = (frame, Vec::new());
         while !rest.is_empty() {
             all.push(read(&mut rest).expect("it is sound").0);
@@ -256,20 +260,24 @@ mod tests {
 
     #[test]
     fn frames_of_clients_are_read() {
-        let about = |id, what| Command::Channel { id, channel: "ch1".to_owned(), what };
-        let all = channels::History { limit: -1, since: None, is_reverse: false };
-        let features = Features { recoverable: true, delta: true, ..Features::default() };
+        let about = |id, what| ClientCommand::Channel { id, channel: "ch1".to_owned(), what };
+        let all = channels::ChannelHistoryQuery { limit: -1, since: None, is_reverse: false };
+        let features =
+            SubscribeFeatures { recoverable: true, delta: true, ..SubscribeFeatures::default() };
         let asked = command::Subscribe { channel: "dl".to_owned(), features, ..Default::default() };
         let cases = [
-            ("00", Command::Pong),
+            ("00", ClientCommand::Pong),
             (
                 "1208073a0e0a0363683112077b2270223a317d",
                 about(7, ChannelCommand::Publish(r#"{"p":1}"#.into())),
             ),
             ("14080d52100a0363683138ffffffffffffffffff01", about(13, ChannelCommand::History(all))),
-            ("1408032a100a02646c50016206666f7373696c7001", Command::Subscribe { id: 3, asked }),
-            ("0a081272060a04746f6b32", Command::Refresh { id: 18, token: "tok2".to_owned() }),
-            ("0b62090a077b227a223a317d", Command::Send),
+            (
+                "1408032a100a02646c50016206666f7373696c7001",
+                ClientCommand::Subscribe { id: 3, asked },
+            ),
+            ("0a081272060a04746f6b32", ClientCommand::Refresh { id: 18, token: "tok2".to_owned() }),
+            ("0b62090a077b227a223a317d", ClientCommand::Send),
         ];
         let all: String = cases.iter().map(|it| it.0).collect();
         assert_eq!(commands(&bytes_of(&all)), cases.each_ref().map(|it| it.1.clone()));
@@ -312,7 +320,7 @@ mod tests {
             (Said { presence: Some(Channel::default()), ..said() }, r#"{"id":2,"presence":{}}"#),
         ];
         for (message, line) in cases {
-            let expected = Command::read(line.as_bytes()).expect("it is a command");
+            let expected = ClientCommand::read(line.as_bytes()).expect("it is a command");
             assert_eq!(commands(&message.encode_length_delimited_to_vec()), [expected], "{line}");
         }
     }
@@ -331,7 +339,7 @@ mod tests {
         ];
         for (name, frame) in cases {
             let frame = bytes_of(frame);
-            let mut commands = Encoding::Protobuf.commands(&frame).map(|it| it.is_ok());
+            let mut commands = ProtocolEncoding::Protobuf.commands(&frame).map(|it| it.is_ok());
             assert_eq!((commands.next(), commands.next()), (Some(false), None), "{name}");
         }
     }
@@ -340,8 +348,8 @@ mod tests {
     fn arbitrary_input_is_a_command_or_refused() {
         let seeds = ["0a081272060a04746f6b32", "1408032a100a02646c50016206666f7373696c7001", "00"];
         fuzz::target("socket-protobuf").seeds(seeds.map(bytes_of)).run(|frame| {
-            let taken = |read: Result<(Command, usize), _>| read.map_or(0, |it| it.1);
-            let bytes: usize = Encoding::Protobuf.commands(frame).map(taken).sum();
+            let taken = |read: Result<(ClientCommand, usize), _>| read.map_or(0, |it| it.1);
+            let bytes: usize = ProtocolEncoding::Protobuf.commands(frame).map(taken).sum();
             assert!(bytes <= frame.len());
         });
     }
@@ -349,7 +357,7 @@ mod tests {
     #[test]
     fn replies_are_written_behind_their_length() {
         let channel: Arc<str> = "c".into();
-        let line = Line::state(&channel, &json!({}));
+        let line = EncodedPush::state(&channel, &json!({}));
         let cases = [
             (Reply::Ping, "00"),
             // An empty result says what has succeeded.

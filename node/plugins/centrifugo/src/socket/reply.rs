@@ -13,7 +13,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::disconnect::Disconnect;
-use super::subscription::Place;
+use super::subscription::SubscriptionCursor;
 use super::upgrade::PING_PERIOD;
 use crate::channels::codes::Code;
 use crate::channels::{HistoryPage, presence_json};
@@ -72,7 +72,7 @@ pub(super) struct Connected {
 #[derive(Debug, Default)]
 pub(super) struct Subscribed {
     /// Where it is, if the subscription has positions.
-    pub(super) place: Option<Place>,
+    pub(super) place: Option<SubscriptionCursor>,
     pub(super) is_recoverable: bool,
     pub(super) has_deltas: bool,
     /// After how long it has to refresh the token of the subscription, if ever.

@@ -11,24 +11,24 @@ use gateway::middleware::{Arrival, Panicked, caught};
 use gateway::problem::{HTTP_ONLY, INTERNAL, OVERLOADED};
 use serde_json::value::RawValue;
 
-use super::channel_commands::Ticket;
-use super::client::{Unverified, is_of_use};
-use super::command::{Command, RpcData};
+use super::channel_commands::DeferredCommand;
+use super::client::{SocketAuthError, is_of_use};
+use super::command::{ClientCommand, RpcData};
 use super::disconnect::{BAD_REQUEST, Disconnect};
-use super::encoding::{Commands, Frame};
+use super::encoding::{FrameCommands, ReplyFrame};
 use super::reply::{Reply, refused, replied};
 use super::rpc_key::key;
-use super::session::{Answered, Session};
+use super::session::{CompletedRequest, RealtimeSession};
 use super::upgrade::RPCS_MAX;
 use crate::channels::codes::METHOD_NOT_FOUND;
-use crate::part::Realtime;
+use crate::part::RealtimeState;
 
-impl Session {
+impl RealtimeSession {
     /// Does what a frame says, and adds what is to be said at once.
     pub(super) async fn heard(
         &mut self,
-        said: Commands<'_>,
-        replies: &mut Frame,
+        said: FrameCommands<'_>,
+        replies: &mut ReplyFrame,
     ) -> Result<(), Disconnect> {
         is_of_use(&self.realtime)?;
         self.heartbeat.heard();
@@ -38,8 +38,8 @@ impl Session {
                 BAD_REQUEST
             })?;
             let reply = match command {
-                Command::Pong | Command::Send => None,
-                Command::Connect { id, token, positions } => {
+                ClientCommand::Pong | ClientCommand::Send => None,
+                ClientCommand::Connect { id, token, positions } => {
                     replies.add(self.connect(id, token, positions).await?);
                     if self.client.is_none() {
                         // What comes behind it takes it for granted that the client is connected.
@@ -48,24 +48,26 @@ impl Session {
                     None
                 }
                 _ if self.client.is_none() => return Err(BAD_REQUEST),
-                Command::Refresh { id, token } => Some(self.refresh(id, token).await?),
-                Command::Rpc { id, method, data } => self.rpc(id, &method, data, bytes)?,
-                Command::Ping { id } => Some(Reply::Pong { id }),
-                Command::Refused { id, why } => Some(refused(id, why)),
-                Command::Subscribe { id, asked } => {
-                    self.subscribe(Ticket { id, bytes }, asked).err().map(|why| refused(id, why))
-                }
-                Command::Unsubscribe { id, channel } => {
+                ClientCommand::Refresh { id, token } => Some(self.refresh(id, token).await?),
+                ClientCommand::Rpc { id, method, data } => self.rpc(id, &method, data, bytes)?,
+                ClientCommand::Ping { id } => Some(Reply::Pong { id }),
+                ClientCommand::Refused { id, why } => Some(refused(id, why)),
+                ClientCommand::Subscribe { id, asked } => self
+                    .subscribe(DeferredCommand { id, bytes }, asked)
+                    .err()
+                    .map(|why| refused(id, why)),
+                ClientCommand::Unsubscribe { id, channel } => {
                     self.leave(&channel);
                     Some(Reply::Unsubscribed { id })
                 }
-                Command::RefreshSubscription { id, channel, token } => {
+                ClientCommand::RefreshSubscription { id, channel, token } => {
                     let refreshed = self.refresh_subscription(id, &channel, &token);
                     Some(refreshed.unwrap_or_else(|why| refused(id, why)))
                 }
-                Command::Channel { id, channel, what } => {
-                    self.ask(Ticket { id, bytes }, channel, what).err().map(|why| refused(id, why))
-                }
+                ClientCommand::Channel { id, channel, what } => self
+                    .ask(DeferredCommand { id, bytes }, channel, what)
+                    .err()
+                    .map(|why| refused(id, why)),
             };
             if let Some(reply) = reply {
                 replies.add(reply);
@@ -99,14 +101,14 @@ impl Session {
                     Ok(caller) => {
                         Ok(serve(&realtime, &endpoint, arrival, &visitor, caller, data).await)
                     }
-                    Err(Unverified::Later(problem)) => Ok(Err(problem)),
+                    Err(SocketAuthError::Later(problem)) => Ok(Err(problem)),
                     Err(why) => Err(why.into()),
                 }
             };
             let answer = match caught(served).await {
                 Ok(Ok(answer)) => Ok(answer),
                 Ok(Err(disconnect)) => {
-                    return Answered { bytes, reply: Err(disconnect), joined: None };
+                    return CompletedRequest { bytes, reply: Err(disconnect), joined: None };
                 }
                 Err(panicked) => Err(panicked),
             };
@@ -119,7 +121,7 @@ impl Session {
             let (route, problem) = (endpoint.route.name, answer.as_ref().err());
             let outcome = gateway::middleware::Outcome { method: "rpc", route, status, problem };
             arrival.end(&realtime.gateway, format_args!("rpc {route}"), outcome);
-            Answered { bytes, reply: Ok(replied(id, answer)), joined: None }
+            CompletedRequest { bytes, reply: Ok(replied(id, answer)), joined: None }
         };
         self.running.push(running.boxed());
         self.running_bytes += bytes;
@@ -128,7 +130,7 @@ impl Session {
 }
 
 async fn serve(
-    realtime: &Realtime,
+    realtime: &RealtimeState,
     endpoint: &Endpoint,
     arrival: Arrival,
     visitor: &Visitor,

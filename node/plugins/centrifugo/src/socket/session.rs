@@ -16,19 +16,19 @@ use runtime::traffic::OpenSocket;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 
-use super::client::{Client, is_of_use};
+use super::client::{SocketClient, is_of_use};
 use super::disconnect::{Disconnect, SHUTDOWN, SILENT};
-use super::encoding::Frame;
+use super::encoding::ReplyFrame;
 use super::heartbeat::Heartbeat;
-use super::identity::Identity;
+use super::identity::ConnectionIdentity;
 use super::reply::Reply;
-use super::subscription::{Due, Subscription};
+use super::subscription::{PushAction, Subscription};
 use super::upgrade::{FRAME_BYTES, RPC_BYTES, RPCS_MAX};
-use super::watchlist::Watching;
-use super::wire::{Sent, Wire};
+use super::watchlist::RevocationGuard;
+use super::wire::{FrameSendResult, SessionTransport};
 use crate::channels::codes::INSUFFICIENT_STATE;
-use crate::channels::{End, Outbox, Push};
-use crate::part::Realtime;
+use crate::channels::{ChannelPush, OutboxClosed, SendQueue};
+use crate::part::RealtimeState;
 
 /// Time between two sockets that a stopping node sends away.
 const TURN: Duration = Duration::from_micros(250);
@@ -40,8 +40,8 @@ const TURNS_MAX: u64 = 12_000;
 pub(super) const TASKS: &str = "sessions";
 
 /// A connection.
-pub(super) struct Session {
-    pub(super) realtime: Arc<Realtime>,
+pub(super) struct RealtimeSession {
+    pub(super) realtime: Arc<RealtimeState>,
     /// Held until the session is over.
     connection: Arc<Connection>,
     _counted: OpenSocket,
@@ -52,63 +52,63 @@ pub(super) struct Session {
     /// Names it where its client says something, if that is elsewhere.
     pub(super) name: Option<Box<str>>,
     /// The client, once it has identified itself.
-    pub(super) client: Option<Client>,
+    pub(super) client: Option<SocketClient>,
     /// The client's identity for channels in namespaces and the server API, where those are configured.
-    pub(super) identity: Option<Box<Identity>>,
+    pub(super) identity: Option<Box<ConnectionIdentity>>,
     /// Requests that are served.
-    pub(super) running: FuturesUnordered<BoxFuture<'static, Answered>>,
+    pub(super) running: FuturesUnordered<BoxFuture<'static, CompletedRequest>>,
     /// Bytes of them.
     pub(super) running_bytes: usize,
     /// What comes from channels.
-    pub(super) outbox: Arc<Outbox>,
+    pub(super) outbox: Arc<SendQueue>,
     pub(super) subscriptions: BTreeMap<String, Subscription>,
     /// Bytes that may still be held back while subscriptions begin.
     room: usize,
     /// Counts them from 1.
     pub(super) joins: u64,
     /// Ends the connection when its token is not valid any more.
-    pub(super) watching: Option<Watching>,
+    pub(super) watching: Option<RevocationGuard>,
     /// When it is sent away: the node stops, or is drained.
     ends_at: Option<Instant>,
     pub(super) heartbeat: Heartbeat,
 }
 
 /// A request that is served.
-pub(super) struct Answered {
+pub(super) struct CompletedRequest {
     /// Of the request.
     pub(super) bytes: usize,
     pub(super) reply: Result<Reply, Disconnect>,
     /// The channel that is followed from now on, or is not.
-    pub(super) joined: Option<Joined>,
+    pub(super) joined: Option<SessionSubscribeResult>,
 }
 
 /// Outcome of subscribing to a channel.
-pub(super) struct Joined {
+pub(super) struct SessionSubscribeResult {
     pub(super) channel: String,
     pub(super) number: u64,
     pub(super) begun: Option<Subscription>,
 }
 
 /// What happens next.
-enum Event {
+enum SessionEvent {
     Heard(Result<Option<Bytes>, Disconnect>),
-    Replied(Answered),
-    Pushed(Result<Vec<Push>, End>),
+    Replied(CompletedRequest),
+    Pushed(Result<Vec<ChannelPush>, OutboxClosed>),
     Due,
     Ending,
 }
 
-impl Session {
+impl RealtimeSession {
     /// A connection that begins. The token in the cookie of a browser counts if the client says none.
     pub(super) fn new(
-        realtime: Arc<Realtime>,
+        realtime: Arc<RealtimeState>,
         connection: Arc<Connection>,
         trace: Trace,
         peer: Peer,
         cookie: Option<String>,
     ) -> Self {
         let room = realtime.hub.knobs().outbox_bytes_max;
-        let outbox = Arc::new(Outbox::new(room));
+        let outbox = Arc::new(SendQueue::new(room));
         Self {
             _counted: realtime.gateway.client.node().counters().opened(),
             realtime,
@@ -133,14 +133,14 @@ impl Session {
     }
 
     /// Starts its task. A panic closes the connection without a word: the client reconnects, and recovers its channels.
-    pub(super) fn start(self, wire: Wire) {
+    pub(super) fn start(self, wire: SessionTransport) {
         let client = self.realtime.gateway.client.clone();
         client.supervisor().spawn(TASKS, self.serve(wire));
     }
 
     /// Serves until one side has had enough. Requests that are not answered then may or may not have
     /// happened, as when any connection breaks.
-    async fn serve(mut self, mut wire: Wire) {
+    async fn serve(mut self, mut wire: SessionTransport) {
         self.name = wire.name().map(Box::from);
         let Err(disconnect) = self.talk(&mut wire).await else { return wire.leave().await };
         let (Disconnect { code, reason }, client) = (&disconnect, self.peer.address);
@@ -152,7 +152,7 @@ impl Session {
         wire.end(disconnect, self.heartbeat.due_at()).await;
     }
 
-    async fn talk(&mut self, wire: &mut Wire) -> Result<(), Disconnect> {
+    async fn talk(&mut self, wire: &mut SessionTransport) -> Result<(), Disconnect> {
         loop {
             // What was begun is answered before the end.
             let is_ending = self.ends_at.is_some_and(|it| it <= Instant::now());
@@ -168,31 +168,31 @@ impl Session {
             let waited = self.ends_at.filter(|_| !is_ending);
             let due_at = waited.into_iter().fold(self.due_at(), Instant::min);
             let event = tokio::select! {
-                Some(answered) = self.running.next() => Event::Replied(answered),
-                said = wire.hear(), if is_listening => Event::Heard(said),
-                pushed = self.outbox.take() => Event::Pushed(pushed),
-                () = sleep_until(due_at) => Event::Due,
-                () = self.connection.ended(), if self.ends_at.is_none() => Event::Ending,
+                Some(answered) = self.running.next() => SessionEvent::Replied(answered),
+                said = wire.hear(), if is_listening => SessionEvent::Heard(said),
+                pushed = self.outbox.take() => SessionEvent::Pushed(pushed),
+                () = sleep_until(due_at) => SessionEvent::Due,
+                () = self.connection.ended(), if self.ends_at.is_none() => SessionEvent::Ending,
             };
             let mut replies = wire.encoding().frame();
             match event {
-                Event::Heard(Ok(Some(frame))) => {
+                SessionEvent::Heard(Ok(Some(frame))) => {
                     // Boxed: an idle connection needs no room for it.
                     Box::pin(self.heard(wire.encoding().commands(&frame), &mut replies)).await?;
                 }
-                Event::Heard(Ok(None)) => return Ok(()),
-                Event::Heard(Err(broken)) => return Err(broken),
-                Event::Replied(answered) => {
+                SessionEvent::Heard(Ok(None)) => return Ok(()),
+                SessionEvent::Heard(Err(broken)) => return Err(broken),
+                SessionEvent::Replied(answered) => {
                     // What one record has answered leaves in one frame.
                     yield_now().await;
                     self.gather(answered, &mut replies)?;
                 }
-                Event::Pushed(Ok(pushes)) => self.pushed(pushes, &mut replies)?,
-                Event::Pushed(Err(end)) => return Err(self.ended(end)),
-                Event::Due if due_at < self.heartbeat.due_at() => {
+                SessionEvent::Pushed(Ok(pushes)) => self.pushed(pushes, &mut replies)?,
+                SessionEvent::Pushed(Err(end)) => return Err(self.ended(end)),
+                SessionEvent::Due if due_at < self.heartbeat.due_at() => {
                     self.expire(&mut replies)?;
                 }
-                Event::Due => {
+                SessionEvent::Due => {
                     self.heartbeat.due()?;
                     is_of_use(&self.realtime)?;
                     replies.add(Reply::Ping);
@@ -201,9 +201,9 @@ impl Session {
                         self.ends_at = Some(Instant::now());
                     }
                 }
-                Event::Ending => self.ends_at = Some(Instant::now() + self.turn_to_end()),
+                SessionEvent::Ending => self.ends_at = Some(Instant::now() + self.turn_to_end()),
             }
-            if replies.len() > 0 && wire.send(replies).await? == Sent::InVain {
+            if replies.len() > 0 && wire.send(replies).await? == FrameSendResult::InVain {
                 return Ok(());
             }
         }
@@ -223,7 +223,7 @@ impl Session {
         expiry.map_or(ping_at, |it| it.min(ping_at))
     }
 
-    fn ended(&self, end: End) -> Disconnect {
+    fn ended(&self, end: OutboxClosed) -> Disconnect {
         match self.identity.as_ref().and_then(|it| it.registration.closed()) {
             Some(close) => Disconnect { code: close.code, reason: close.reason.clone().into() },
             None => Disconnect::when(end),
@@ -231,9 +231,13 @@ impl Session {
     }
 
     /// The reply, and those that are there already.
-    fn gather(&mut self, first: Answered, replies: &mut Frame) -> Result<(), Disconnect> {
+    fn gather(
+        &mut self,
+        first: CompletedRequest,
+        replies: &mut ReplyFrame,
+    ) -> Result<(), Disconnect> {
         let mut next = Some(first);
-        while let Some(Answered { bytes, reply, joined }) = next {
+        while let Some(CompletedRequest { bytes, reply, joined }) = next {
             self.running_bytes -= bytes;
             replies.add(reply?);
             if let Some(joined) = joined {
@@ -246,8 +250,12 @@ impl Session {
     }
 
     /// A channel is followed, or is not; what was held back comes behind the reply.
-    fn joined(&mut self, joined: Joined, replies: &mut Frame) -> Result<(), Disconnect> {
-        let Joined { channel, number, begun } = joined;
+    fn joined(
+        &mut self,
+        joined: SessionSubscribeResult,
+        replies: &mut ReplyFrame,
+    ) -> Result<(), Disconnect> {
+        let SessionSubscribeResult { channel, number, begun } = joined;
         // The client may have left it meanwhile, and come back.
         let is_it = |it: &Subscription| matches!(it, Subscription::Joining { number: n, .. } if *n == number);
         if !self.subscriptions.get(&channel).is_some_and(is_it) {
@@ -268,24 +276,28 @@ impl Session {
     }
 
     /// Adds what is to be sent of what was pushed.
-    fn pushed(&mut self, pushes: Vec<Push>, replies: &mut Frame) -> Result<(), Disconnect> {
+    fn pushed(
+        &mut self,
+        pushes: Vec<ChannelPush>,
+        replies: &mut ReplyFrame,
+    ) -> Result<(), Disconnect> {
         let mut items = 0;
         for push in pushes {
             let channel = Arc::clone(push.channel());
-            let is_item = matches!(push, Push::Item(_));
+            let is_item = matches!(push, ChannelPush::Item(_));
             let Some(subscription) = self.subscriptions.get_mut(&*channel) else { continue };
             match subscription.pushed(push, &mut self.room) {
-                Due::Nothing => {}
-                Due::Line(line) => {
+                PushAction::Nothing => {}
+                PushAction::Line(line) => {
                     items += u64::from(is_item);
                     replies.publish(&line);
                 }
-                Due::End(INSUFFICIENT_STATE)
+                PushAction::End(INSUFFICIENT_STATE)
                     if subscription.extras().is_some_and(|it| it.is_server_side) =>
                 {
                     return Err(SILENT);
                 }
-                Due::End(why) => {
+                PushAction::End(why) => {
                     self.subscriptions.remove(&*channel);
                     replies.add(Reply::Removed { channel: channel.to_string(), why });
                 }

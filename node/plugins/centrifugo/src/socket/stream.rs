@@ -23,12 +23,12 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::disconnect::{Disconnect, SLOW};
-use super::encoding::{Encoding, Frame};
+use super::encoding::{ProtocolEncoding, ReplyFrame};
 use super::reply::Reply;
-use super::session::Session;
+use super::session::RealtimeSession;
 use super::upgrade::{WRITE_MAX, check_origin};
-use super::wire::{Sent, Wire};
-use crate::part::Realtime;
+use super::wire::{FrameSendResult, SessionTransport};
+use crate::part::RealtimeState;
 
 /// HTTP stream: the request has the command `connect`, as JSON or Protobuf.
 pub(crate) const HTTP_STREAM: Adapter =
@@ -54,20 +54,20 @@ const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 const HELLO: Bytes = Bytes::from_static(b"\r\n");
 
 /// A stream to a client, with the mailbox for its commands.
-pub(super) struct Stream {
+pub(super) struct HttpStreamTransport {
     /// Names the mailbox, in the whole cluster. Only the client knows it.
     name: String,
     /// What came with the request.
     first: Option<Bytes>,
     said: Mailbox,
     sender: mpsc::Sender<Bytes>,
-    form: Form,
+    form: StreamFormat,
     connection: Arc<Connection>,
 }
 
 /// What a stream is made of.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Form {
+enum StreamFormat {
     /// Lines of JSON.
     Lines,
     /// Messages of Protobuf, each behind its length.
@@ -77,18 +77,18 @@ enum Form {
 }
 
 pub(crate) async fn http_stream(
-    realtime: Arc<Realtime>,
+    realtime: Arc<RealtimeState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
     let is_binary = is_binary(&request.head.headers);
-    let form = if is_binary { Form::Messages } else { Form::Lines };
+    let form = if is_binary { StreamFormat::Messages } else { StreamFormat::Lines };
     let first = read(&request, body).await;
     open(realtime, request, form, first)
 }
 
 pub(crate) async fn server_sent_events(
-    realtime: Arc<Realtime>,
+    realtime: Arc<RealtimeState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -97,7 +97,7 @@ pub(crate) async fn server_sent_events(
     } else {
         connect(request.head.uri.query().unwrap_or_default())
     };
-    open(realtime, request, Form::Events, first)
+    open(realtime, request, StreamFormat::Events, first)
 }
 
 /// The body of a request, which is JSON or Protobuf.
@@ -126,9 +126,9 @@ pub(super) fn is_binary(headers: &HeaderMap) -> bool {
 
 /// Begins a session whose client has said something.
 fn open(
-    realtime: Arc<Realtime>,
+    realtime: Arc<RealtimeState>,
     request: AdapterRequest,
-    form: Form,
+    form: StreamFormat,
     first: Result<Bytes, Problem>,
 ) -> Result<Response, Problem> {
     let AdapterRequest { gateway, arrival, connection, peer, head, .. } = request;
@@ -139,11 +139,18 @@ fn open(
     let name = format!("{}.{}", peers.me().0, hex(&gateway.driver.ports.secret()));
     let said = node.mailboxes().open(name.clone());
     let (sender, mut receiver) = mpsc::channel(1);
-    let stream = Stream { name, first, said, sender, form, connection: Arc::clone(&connection) };
+    let stream = HttpStreamTransport {
+        name,
+        first,
+        said,
+        sender,
+        form,
+        connection: Arc::clone(&connection),
+    };
     let cookie = cookie::token(&head.headers).map(str::to_owned);
-    let session = Session::new(realtime, connection, arrival.trace, peer, cookie);
-    session.start(Wire::Stream(stream));
-    let hello = once(ready(HELLO)).take(usize::from(form == Form::Events));
+    let session = RealtimeSession::new(realtime, connection, arrival.trace, peer, cookie);
+    session.start(SessionTransport::Stream(stream));
+    let hello = once(ready(HELLO)).take(usize::from(form == StreamFormat::Events));
     let all = hello.chain(poll_fn(move |cx| receiver.poll_recv(cx)));
     let mut response = Response::new(Body::from_stream(all.map(Ok::<_, Infallible>)));
     let headers = response.headers_mut();
@@ -156,7 +163,7 @@ fn open(
     Ok(response)
 }
 
-impl Form {
+impl StreamFormat {
     fn content_type(self) -> &'static str {
         match self {
             Self::Lines => "application/x-ndjson",
@@ -165,32 +172,32 @@ impl Form {
         }
     }
 
-    fn write(self, frame: Frame) -> Bytes {
+    fn write(self, frame: ReplyFrame) -> Bytes {
         match frame {
-            Frame::Binary(bytes) => bytes.into(),
-            Frame::Text(lines) if self == Self::Events => {
+            ReplyFrame::Binary(bytes) => bytes.into(),
+            ReplyFrame::Text(lines) if self == Self::Events => {
                 let events: Vec<_> = lines.lines().flat_map(|it| ["data: ", it, "\n\n"]).collect();
                 events.concat().into()
             }
-            Frame::Text(lines) => (lines + "\n").into(),
+            ReplyFrame::Text(lines) => (lines + "\n").into(),
         }
     }
 }
 
-impl Stream {
+impl HttpStreamTransport {
     /// Names the session where its client says something.
     pub(super) fn name(&self) -> &str {
         &self.name
     }
 
-    pub(super) fn encoding(&self) -> Encoding {
+    pub(super) fn encoding(&self) -> ProtocolEncoding {
         match self.form {
-            Form::Messages => Encoding::Protobuf,
-            Form::Lines | Form::Events => Encoding::Json,
+            StreamFormat::Messages => ProtocolEncoding::Protobuf,
+            StreamFormat::Lines | StreamFormat::Events => ProtocolEncoding::Json,
         }
     }
 
-    /// As [`Wire::hear`].
+    /// As [`SessionTransport::hear`].
     pub(super) async fn hear(&mut self) -> Option<Bytes> {
         if let Some(first) = self.first.take() {
             return Some(first);
@@ -201,14 +208,14 @@ impl Stream {
         }
     }
 
-    /// As [`Wire::send`].
-    pub(super) async fn send(&mut self, frame: Frame) -> Result<Sent, Disconnect> {
+    /// As [`SessionTransport::send`].
+    pub(super) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
         let bytes = self.form.write(frame);
         let sent = timeout(WRITE_MAX, self.sender.send(bytes)).await.map_err(|_late| SLOW)?;
-        Ok(if sent.is_ok() { Sent::Done } else { Sent::InVain })
+        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::InVain })
     }
 
-    /// As [`Wire::end`].
+    /// As [`SessionTransport::end`].
     pub(super) async fn end(mut self, why: Disconnect, until: Instant) {
         let mut farewell = self.encoding().frame();
         farewell.add(Reply::Ended(why));
@@ -224,7 +231,7 @@ mod tests {
 
     #[test]
     fn frames_are_written_as_their_stream_wants_them() {
-        let frame = |encoding: Encoding| {
+        let frame = |encoding: ProtocolEncoding| {
             let mut frame = encoding.frame();
             frame.add(Reply::Ping);
             frame.add(Reply::Ended(BAD_REQUEST));
@@ -232,11 +239,15 @@ mod tests {
         };
         let push = r#"{"push":{"disconnect":{"code":3501,"reason":"bad request"}}}"#;
         let cases = [
-            (Form::Lines, Encoding::Json, format!("{{}}\n{push}\n").into_bytes()),
-            (Form::Events, Encoding::Json, format!("data: {{}}\n\ndata: {push}\n\n").into_bytes()),
+            (StreamFormat::Lines, ProtocolEncoding::Json, format!("{{}}\n{push}\n").into_bytes()),
             (
-                Form::Messages,
-                Encoding::Protobuf,
+                StreamFormat::Events,
+                ProtocolEncoding::Json,
+                format!("data: {{}}\n\ndata: {push}\n\n").into_bytes(),
+            ),
+            (
+                StreamFormat::Messages,
+                ProtocolEncoding::Protobuf,
                 [
                     &[0, 0x14, 0x22, 0x12, 0x5A, 0x10, 0x08, 0xAD, 0x1B, 0x12, 0x0B][..],
                     b"bad request",

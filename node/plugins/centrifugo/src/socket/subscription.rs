@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use entity::Offset;
 
-use super::grant::Extras;
+use super::grant::NamespaceSubscription;
 use crate::channels::codes::{Code, INSUFFICIENT_STATE, UNRECOVERABLE, UNSUBSCRIBED};
 use crate::channels::{
-    Followed, Found, Hub, Line, Membership, Outbox, Past, Position, Publication, Push, Refused,
+    ChannelHistoryPage, ChannelHub, ChannelPush, ChannelSubscription, ClientPosition, EncodedPush,
+    Publication, ResolvedChannel, SendQueue, SubscribeError, TopicMembership,
 };
-use crate::knobs::Knobs;
+use crate::knobs::SessionLimits;
 
 /// A channel as one connection follows it.
 #[derive(Debug)]
@@ -19,30 +20,34 @@ pub(super) enum Subscription {
     Joining {
         /// Distinguishes it from other subscriptions of the same name.
         number: u64,
-        held: Held,
+        held: BufferedPushes,
     },
     /// The client has all items up to here, if it is a channel that has items.
-    Live { position: Offset, membership: Membership, extras: Option<Box<Extras>> },
+    Live {
+        position: Offset,
+        membership: TopicMembership,
+        extras: Option<Box<NamespaceSubscription>>,
+    },
 }
 
 /// What is held back.
 #[derive(Debug, Default)]
-pub(super) struct Held {
-    pub(super) pushes: Vec<Push>,
+pub(super) struct BufferedPushes {
+    pub(super) pushes: Vec<ChannelPush>,
     bytes: usize,
 }
 
 /// Initial state of a new subscription, which is reported to the client.
 #[derive(Debug)]
-pub(super) struct Begun {
-    pub(super) membership: Membership,
+pub(super) struct SubscriptionStart {
+    pub(super) membership: TopicMembership,
     /// None: the channel has no items, but says how something is now.
-    pub(super) place: Option<Place>,
+    pub(super) place: Option<SubscriptionCursor>,
 }
 
 /// Where a client is in a stream.
 #[derive(Debug)]
-pub(super) struct Place {
+pub(super) struct SubscriptionCursor {
     pub(super) epoch: String,
     /// Items behind it are still to come.
     pub(super) position: Offset,
@@ -58,19 +63,19 @@ pub(super) struct Place {
 
 /// Action that the session takes for a push.
 #[derive(Debug)]
-pub(super) enum Due {
+pub(super) enum PushAction {
     /// Nothing: the client has it, or is not to have it yet.
     Nothing,
     /// Send this line.
-    Line(Arc<Line>),
+    Line(Arc<EncodedPush>),
     /// The subscription ends. The code tells the client whether to begin again.
     End(Code),
 }
 
-impl Held {
+impl BufferedPushes {
     /// Holds back what has room. Where something has none, the client has to begin again once it has its
     /// reply.
-    fn push(&mut self, push: Push, room: &mut usize) {
+    fn push(&mut self, push: ChannelPush, room: &mut usize) {
         let bytes = push.bytes();
         if bytes <= *room {
             self.bytes += bytes;
@@ -79,14 +84,14 @@ impl Held {
         } else {
             let channel = Arc::clone(push.channel());
             *room += std::mem::take(&mut self.bytes);
-            self.pushes = vec![Push::Lost { channel }];
+            self.pushes = vec![ChannelPush::Lost { channel }];
         }
     }
 }
 
 impl Subscription {
     /// What it has if it is live, and in a namespace.
-    pub(super) fn extras(&self) -> Option<&Extras> {
+    pub(super) fn extras(&self) -> Option<&NamespaceSubscription> {
         match self {
             Self::Joining { .. } => None,
             Self::Live { extras, .. } => extras.as_deref(),
@@ -102,33 +107,37 @@ impl Subscription {
     }
 
     /// Handles a push. One that has to be held back is deducted from the budget `room`.
-    pub(super) fn pushed(&mut self, push: Push, room: &mut usize) -> Due {
+    pub(super) fn pushed(&mut self, push: ChannelPush, room: &mut usize) -> PushAction {
         match self {
             Self::Joining { held, .. } => {
                 held.push(push, room);
-                Due::Nothing
+                PushAction::Nothing
             }
             Self::Live { position, membership, extras } => match push {
-                Push::Unsubscribed { .. } => Due::End(UNSUBSCRIBED),
-                Push::Presence(line)
+                ChannelPush::Unsubscribed { .. } => PushAction::End(UNSUBSCRIBED),
+                ChannelPush::Presence(line)
                     if extras.as_ref().is_some_and(|it| it.joins_and_leaves.is_some()) =>
                 {
-                    Due::Line(line)
+                    PushAction::Line(line)
                 }
-                Push::Denied { .. } if membership.is_removed() => Due::End(UNSUBSCRIBED),
+                ChannelPush::Denied { .. } if membership.is_removed() => {
+                    PushAction::End(UNSUBSCRIBED)
+                }
                 // It was meant for an earlier subscription to the channel.
-                Push::Denied { .. } | Push::Presence(_) => Due::Nothing,
-                Push::Lost { .. } => Due::End(INSUFFICIENT_STATE),
-                Push::Item(line) if line.offset <= *position => Due::Nothing,
-                Push::Item(line) if line.offset.0 > position.0 + 1 => Due::End(INSUFFICIENT_STATE),
-                Push::Item(line) => {
+                ChannelPush::Denied { .. } | ChannelPush::Presence(_) => PushAction::Nothing,
+                ChannelPush::Lost { .. } => PushAction::End(INSUFFICIENT_STATE),
+                ChannelPush::Item(line) if line.offset <= *position => PushAction::Nothing,
+                ChannelPush::Item(line) if line.offset.0 > position.0 + 1 => {
+                    PushAction::End(INSUFFICIENT_STATE)
+                }
+                ChannelPush::Item(line) => {
                     *position = line.offset;
-                    Due::Line(match extras {
+                    PushAction::Line(match extras {
                         Some(extras) => extras.encode(line),
                         None => line,
                     })
                 }
-                Push::State(line) => Due::Line(line),
+                ChannelPush::State(line) => PushAction::Line(line),
             },
         }
     }
@@ -140,15 +149,15 @@ impl Subscription {
 ///
 /// Why not.
 pub(super) async fn begin(
-    hub: &Hub,
+    hub: &ChannelHub,
     channel: &str,
-    found: &Found,
-    outbox: &Arc<Outbox>,
-    since: Option<Position>,
-) -> Result<Begun, Code> {
+    found: &ResolvedChannel,
+    outbox: &Arc<SendQueue>,
+    since: Option<ClientPosition>,
+) -> Result<SubscriptionStart, Code> {
     // First of all: what comes while the past is read is not missed.
-    let Followed { membership, position } = hub.follow(channel, found, outbox).await?;
-    let Some(position) = position else { return Ok(Begun { membership, place: None }) };
+    let ChannelSubscription { membership, position } = hub.follow(channel, found, outbox).await?;
+    let Some(position) = position else { return Ok(SubscriptionStart { membership, place: None }) };
     if probe::buggify!(PastLate) {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
@@ -156,15 +165,16 @@ pub(super) async fn begin(
     let is_needed = since.as_ref().is_some_and(|it| it.is_needed);
     let (is_recovered, publications) = (false, Vec::new());
     let begins = position;
-    let mut place = Place { epoch, position, begins, was_recovering, is_recovered, publications };
-    let Knobs { recovered_max, .. } = *hub.knobs();
+    let mut place =
+        SubscriptionCursor { epoch, position, begins, was_recovering, is_recovered, publications };
+    let SessionLimits { recovered_max, .. } = *hub.knobs();
     if let Some(since) = since.filter(|it| it.is_of(&place.epoch)) {
         let is_skipped = probe::mutant!(RecoverySkipped);
         let seen = if is_skipped { position } else { since.offset };
         let from = Offset(seen.0.saturating_add(1));
         match hub.past(found, from, recovered_max + 1).await {
             // A gap, as too many items are.
-            Err(Refused::TooLarge) => {}
+            Err(SubscribeError::TooLarge) => {}
             past => place.recover(seen, past?, recovered_max),
         }
         if probe::mutant!(RecoveryDoubled) {
@@ -176,21 +186,24 @@ pub(super) async fn begin(
     }
     probe::sometimes!(SocketRecovered, place.is_recovered);
     probe::sometimes!(SocketGapReported, place.was_recovering && !place.is_recovered);
-    Ok(Begun { membership, place: Some(place) })
+    Ok(SubscriptionStart { membership, place: Some(place) })
 }
 
-impl Begun {
+impl SubscriptionStart {
     /// The position to report to the client, and its subscription.
-    pub(super) fn live(self, extras: Option<Box<Extras>>) -> (Option<Place>, Subscription) {
+    pub(super) fn live(
+        self,
+        extras: Option<Box<NamespaceSubscription>>,
+    ) -> (Option<SubscriptionCursor>, Subscription) {
         let Self { membership, place } = self;
         let position = place.as_ref().map_or(Offset(0), |it| it.position);
         (place, Subscription::Live { position, membership, extras })
     }
 }
 
-impl Place {
-    fn recover(&mut self, seen: Offset, past: Past, limit: usize) {
-        let Past { last, publications } = past;
+impl SubscriptionCursor {
+    fn recover(&mut self, seen: Offset, past: ChannelHistoryPage, limit: usize) {
+        let ChannelHistoryPage { last, publications } = past;
         let is_next = publications.first().is_none_or(|it| it.offset.0 == seen.0 + 1);
         let is_known = seen <= last && is_next && (publications.is_empty() == (seen == last));
         if !is_known || publications.len() > limit {
@@ -207,28 +220,28 @@ impl Place {
 mod tests {
     use super::*;
 
-    fn item(offset: u64) -> Push {
+    fn item(offset: u64) -> ChannelPush {
         let data = serde_json::value::to_raw_value("0123456789").expect("it is JSON");
         let publication = Publication::new(Offset(offset), data);
-        Push::Item(publication.line(&"feed:1".into()).into())
+        ChannelPush::Item(publication.line(&"feed:1".into()).into())
     }
 
     /// What is held back: offsets of items, and none where the client has to begin again.
     fn held(subscription: &Subscription) -> Vec<Option<u64>> {
         let Subscription::Joining { held, .. } = subscription else { return Vec::new() };
-        let offset = |push: &Push| match push {
-            Push::Item(line) => Some(line.offset.0),
-            Push::State(_)
-            | Push::Lost { .. }
-            | Push::Denied { .. }
-            | Push::Presence(_)
-            | Push::Unsubscribed { .. } => None,
+        let offset = |push: &ChannelPush| match push {
+            ChannelPush::Item(line) => Some(line.offset.0),
+            ChannelPush::State(_)
+            | ChannelPush::Lost { .. }
+            | ChannelPush::Denied { .. }
+            | ChannelPush::Presence(_)
+            | ChannelPush::Unsubscribed { .. } => None,
         };
         held.pushes.iter().map(offset).collect()
     }
 
     fn joining() -> Subscription {
-        Subscription::Joining { number: 1, held: Held::default() }
+        Subscription::Joining { number: 1, held: BufferedPushes::default() }
     }
 
     #[test]
@@ -236,7 +249,7 @@ mod tests {
         let bytes = item(1).bytes();
         let (mut subscription, mut room) = (joining(), 3 * bytes);
         for offset in 1..=3 {
-            assert!(matches!(subscription.pushed(item(offset), &mut room), Due::Nothing));
+            assert!(matches!(subscription.pushed(item(offset), &mut room), PushAction::Nothing));
         }
         assert_eq!(held(&subscription), [Some(1), Some(2), Some(3)]);
         assert_eq!((subscription.held_bytes(), room), (3 * bytes, 0));

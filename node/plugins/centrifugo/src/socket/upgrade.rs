@@ -18,11 +18,11 @@ use gateway::problem::{ORIGIN_FORBIDDEN, UPGRADE_REQUIRED, respond};
 use hyper::upgrade::OnUpgrade;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
-use super::deflate::{DeflateSocket, Offer};
-use super::encoding::Encoding;
-use super::session::{Session, TASKS};
-use super::wire::Wire;
-use crate::part::Realtime;
+use super::deflate::{DeflateOffer, DeflateSocket};
+use super::encoding::ProtocolEncoding;
+use super::session::{RealtimeSession, TASKS};
+use super::wire::SessionTransport;
+use crate::part::RealtimeState;
 
 /// Where it is.
 pub(crate) const PATH: &str = "/connection/websocket";
@@ -64,7 +64,7 @@ const PROTOBUF: &str = "centrifuge-protobuf";
 
 /// Makes a socket of a request.
 pub(crate) async fn upgrade(
-    State(realtime): State<Arc<Realtime>>,
+    State(realtime): State<Arc<RealtimeState>>,
     (Extension(arrival), Extension(peer)): (Extension<Arrival>, Extension<Peer>),
     Extension(connection): Extension<Arc<Connection>>,
     head: (Uri, HeaderMap, Option<Extension<OnUpgrade>>),
@@ -87,11 +87,11 @@ pub(crate) async fn upgrade(
     let supervisor = realtime.gateway.client.supervisor().clone();
     let offered = upgrade.selected_protocol();
     let is_protobuf = offered.is_some_and(|it| it == PROTOBUF) || asks_for_protobuf(&uri);
-    let encoding = if is_protobuf { Encoding::Protobuf } else { Encoding::Json };
+    let encoding = if is_protobuf { ProtocolEncoding::Protobuf } else { ProtocolEncoding::Json };
     let cookie = cookie::token(&headers).map(str::to_owned);
-    let offer = if realtime.broker.compresses() { Offer::first(&headers) } else { None };
+    let offer = if realtime.broker.compresses() { DeflateOffer::first(&headers) } else { None };
     let bytes_max = realtime.gateway.body_bytes_max;
-    let session = Session::new(realtime, connection, arrival.trace, peer, cookie);
+    let session = RealtimeSession::new(realtime, connection, arrival.trace, peer, cookie);
     // axum has checked the request, but its socket gives no access to frames.
     // `upgrading` is extracted before `upgrade`, which takes it out of the request.
     if let (Some(offer), Some(Extension(upgrading)), Some(key)) =
@@ -102,18 +102,18 @@ pub(crate) async fn upgrade(
             let Ok(upgraded) = upgrading.await else { return };
             let socket = DeflateSocket::new(upgraded, offer, bytes_max).await;
             // A task of its own keeps no room for the handshake.
-            session.start(Wire::Deflate(Box::new(socket), encoding));
+            session.start(SessionTransport::Deflate(Box::new(socket), encoding));
         });
         return accept(offer, key, offered);
     }
     // The task that axum spawns to wait for the socket is not supervised.
     upgrade.on_upgrade(async move |socket| {
-        session.start(Wire::Socket(Box::new(socket), encoding));
+        session.start(SessionTransport::Socket(Box::new(socket), encoding));
     })
 }
 
 /// The response that opens a socket with compression.
-fn accept(offer: Offer, key: &HeaderValue, protocol: Option<&HeaderValue>) -> Response {
+fn accept(offer: DeflateOffer, key: &HeaderValue, protocol: Option<&HeaderValue>) -> Response {
     let mut response = Response::builder()
         .status(StatusCode::SWITCHING_PROTOCOLS)
         .header(header::CONNECTION, "upgrade")
@@ -134,7 +134,7 @@ fn asks_for_protobuf(uri: &Uri) -> bool {
 
 /// Refuses pages of other sites.
 pub(super) fn check_origin(
-    realtime: &Realtime,
+    realtime: &RealtimeState,
     headers: &HeaderMap,
     peer: &Peer,
 ) -> Result<(), Problem> {

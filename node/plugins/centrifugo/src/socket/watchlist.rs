@@ -5,14 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::request::Trace;
-use futures::StreamExt;
-use futures::stream;
+use futures::{StreamExt, stream};
 use gateway::authentication::Authenticator;
 use gateway::problem::{TOKEN_EXPIRED, TOKEN_INVALID};
 use tasks::Shared;
 use tokio::time::{Instant, timeout};
 
-use crate::channels::{End, Outbox};
+use crate::channels::{OutboxClosed, SendQueue};
 
 /// Poll interval for all tokens. An unchanged token costs only the check for a change.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -28,55 +27,58 @@ const UNVERIFIED_MAX: Duration = Duration::from_secs(5);
 
 /// The connections of this node that have a token. Clones share state.
 #[derive(Clone, Debug)]
-pub(crate) struct Watchlist(Arc<Inner>);
+pub(crate) struct RevocationWatcher(Arc<RevocationWatcherInner>);
 
 #[derive(Debug)]
-struct Inner {
+struct RevocationWatcherInner {
     authenticator: Authenticator,
-    watched: Shared<Watched>,
+    watched: Shared<WatchedTokens>,
 }
 
 #[derive(Default)]
-struct Watched {
-    all: BTreeMap<u64, Entry>,
+struct WatchedTokens {
+    all: BTreeMap<u64, WatchedConnection>,
     numbers: u64,
     is_running: bool,
 }
 
 #[derive(Clone)]
-struct Entry {
+struct WatchedConnection {
     token: Arc<str>,
-    outbox: Arc<Outbox>,
+    outbox: Arc<SendQueue>,
     /// Since when it cannot be verified.
     unverified_since: Option<Instant>,
 }
 
 /// A connection is watched until this is dropped.
 #[derive(Debug)]
-pub(super) struct Watching {
-    list: Watchlist,
+pub(super) struct RevocationGuard {
+    list: RevocationWatcher,
     number: u64,
 }
 
-impl Watchlist {
+impl RevocationWatcher {
     /// An empty watchlist.
     pub(crate) fn new(authenticator: Authenticator) -> Self {
-        Self(Arc::new(Inner { authenticator, watched: Shared::default() }))
+        Self(Arc::new(RevocationWatcherInner { authenticator, watched: Shared::default() }))
     }
 
     /// Ends a connection when its token is not valid any more.
-    pub(super) fn watch(&self, token: &str, outbox: &Arc<Outbox>) -> Watching {
+    pub(super) fn watch(&self, token: &str, outbox: &Arc<SendQueue>) -> RevocationGuard {
         let (number, was_running) = self.0.watched.with(|watched| {
             watched.numbers += 1;
             let (token, outbox) = (token.into(), Arc::clone(outbox));
-            watched.all.insert(watched.numbers, Entry { token, outbox, unverified_since: None });
+            watched.all.insert(
+                watched.numbers,
+                WatchedConnection { token, outbox, unverified_since: None },
+            );
             (watched.numbers, std::mem::replace(&mut watched.is_running, true))
         });
         if !was_running {
             let (supervisor, list) = (self.0.authenticator.client.supervisor(), self.clone());
             supervisor.keep("token-revocation", move || list.clone().keep());
         }
-        Watching { list: self.clone(), number }
+        RevocationGuard { list: self.clone(), number }
     }
 
     /// Looks at all tokens now and then and when the keyring changes, as long as there are any.
@@ -99,7 +101,7 @@ impl Watchlist {
     }
 
     /// Ends a connection if its token is certainly not valid, or could not be verified for long.
-    async fn verify(&self, number: u64, entry: Entry) {
+    async fn verify(&self, number: u64, entry: WatchedConnection) {
         let began = Instant::now();
         let verified =
             timeout(VERIFY_MAX, self.0.authenticator.identify(&entry.token, Trace::default()))
@@ -107,10 +109,10 @@ impl Watchlist {
         let is_verified = match verified {
             Ok(Ok(_caller)) => true,
             Ok(Err(problem)) if problem.class == TOKEN_INVALID => {
-                return entry.outbox.end(End::Revoked);
+                return entry.outbox.end(OutboxClosed::Revoked);
             }
             Ok(Err(problem)) if problem.class == TOKEN_EXPIRED => {
-                return entry.outbox.end(End::Expired);
+                return entry.outbox.end(OutboxClosed::Expired);
             }
             Ok(Err(_)) | Err(_) => false,
         };
@@ -119,7 +121,7 @@ impl Watchlist {
         }
         let since = entry.unverified_since.unwrap_or(began);
         if !is_verified && since.elapsed() >= UNVERIFIED_MAX {
-            return entry.outbox.end(End::Silent);
+            return entry.outbox.end(OutboxClosed::Silent);
         }
         self.0.watched.with(|watched| {
             if let Some(entry) = watched.all.get_mut(&number) {
@@ -129,7 +131,7 @@ impl Watchlist {
     }
 }
 
-impl Drop for Watching {
+impl Drop for RevocationGuard {
     fn drop(&mut self) {
         self.list.0.watched.with(|watched| watched.all.remove(&self.number));
     }

@@ -7,30 +7,30 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::deflate::DeflateSocket;
 use super::disconnect::{BAD_REQUEST, Disconnect, SLOW};
-use super::encoding::{Encoding, Frame};
-use super::stream::Stream;
+use super::encoding::{ProtocolEncoding, ReplyFrame};
+use super::stream::HttpStreamTransport;
 use super::upgrade::WRITE_MAX;
 
 /// The connection of a session to its client.
-pub(super) enum Wire {
+pub(super) enum SessionTransport {
     /// A WebSocket.
-    Socket(Box<WebSocket>, Encoding),
+    Socket(Box<WebSocket>, ProtocolEncoding),
     /// A WebSocket with compression. Its futures are boxed, so that other sessions need no room for them.
-    Deflate(Box<DeflateSocket>, Encoding),
+    Deflate(Box<DeflateSocket>, ProtocolEncoding),
     /// A response that does not end, and requests.
-    Stream(Stream),
+    Stream(HttpStreamTransport),
 }
 
 /// Outcome of sending a frame.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Sent {
+pub(super) enum FrameSendResult {
     /// It has left.
     Done,
     /// The client is gone.
     InVain,
 }
 
-impl Wire {
+impl SessionTransport {
     /// Names the session in requests with commands, if those come by themselves.
     pub(super) fn name(&self) -> Option<&str> {
         match self {
@@ -40,7 +40,7 @@ impl Wire {
     }
 
     /// How the client writes and reads.
-    pub(super) fn encoding(&self) -> Encoding {
+    pub(super) fn encoding(&self) -> ProtocolEncoding {
         match self {
             Self::Socket(_, encoding) | Self::Deflate(_, encoding) => *encoding,
             Self::Stream(stream) => stream.encoding(),
@@ -65,18 +65,18 @@ impl Wire {
     /// # Errors
     ///
     /// How the connection ends if the client reads too slowly.
-    pub(super) async fn send(&mut self, frame: Frame) -> Result<Sent, Disconnect> {
+    pub(super) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
         let socket = match self {
             Self::Socket(socket, _) => socket,
             Self::Deflate(socket, _) => return Box::pin(socket.send(frame)).await,
             Self::Stream(stream) => return stream.send(frame).await,
         };
         let message = match frame {
-            Frame::Text(text) => Message::Text(text.into()),
-            Frame::Binary(bytes) => Message::Binary(bytes.into()),
+            ReplyFrame::Text(text) => Message::Text(text.into()),
+            ReplyFrame::Binary(bytes) => Message::Binary(bytes.into()),
         };
         let sent = timeout(WRITE_MAX, socket.send(message)).await.map_err(|_late| SLOW)?;
-        Ok(if sent.is_ok() { Sent::Done } else { Sent::InVain })
+        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::InVain })
     }
 
     /// Ends the connection, and says why. A client that does not read it does not need it. The time for that counts from
@@ -105,11 +105,18 @@ impl Wire {
     }
 }
 
-async fn hear(socket: &mut WebSocket, encoding: Encoding) -> Result<Option<Bytes>, Disconnect> {
+async fn hear(
+    socket: &mut WebSocket,
+    encoding: ProtocolEncoding,
+) -> Result<Option<Bytes>, Disconnect> {
     loop {
         match (socket.recv().await, encoding) {
-            (Some(Ok(Message::Text(text))), Encoding::Json) => return Ok(Some(text.into())),
-            (Some(Ok(Message::Binary(bytes))), Encoding::Protobuf) => return Ok(Some(bytes)),
+            (Some(Ok(Message::Text(text))), ProtocolEncoding::Json) => {
+                return Ok(Some(text.into()));
+            }
+            (Some(Ok(Message::Binary(bytes))), ProtocolEncoding::Protobuf) => {
+                return Ok(Some(bytes));
+            }
             (Some(Ok(Message::Text(_) | Message::Binary(_))), _) => return Err(BAD_REQUEST),
             // The protocol below answers these by itself.
             (Some(Ok(Message::Ping(_) | Message::Pong(_))), _) => {}

@@ -1,7 +1,7 @@
 //! The WARC file of a batch, as an object of a bucket. Another attempt replaces it, so no page is in two.
 
 use base::accounts::api::{ReadStanding, Standing};
-use blobs::{ObjectClient, Received};
+use blobs::{ObjectClient, StoredContent};
 use bytes::Bytes;
 use crawler::crawls::api::{CrawlArchive, CrawlId, CrawlSettings};
 use entity::digest::hex;
@@ -14,23 +14,23 @@ use runtime::client::Client;
 use web_pages::Warc;
 
 use crate::batch::ask;
-use crate::fetcher::Fetch;
+use crate::fetcher::FetchedResponse;
 
 /// The responses of a batch.
-pub(crate) struct Archive {
+pub(crate) struct WarcBatch {
     to: CrawlArchive,
     key: String,
     file: Warc,
     is_empty: bool,
 }
 
-impl Archive {
+impl WarcBatch {
     pub(crate) fn new(to: CrawlArchive, crawl: CrawlId, batch: Id, now: Time) -> Self {
         let file = Warc::new(&format!("{batch}.warc.gz"), &now.to_string());
         Self { to, key: format!("{crawl}/{batch}.warc.gz"), file, is_empty: true }
     }
 
-    pub(crate) fn add(&mut self, fetch: &Fetch, now: Time) {
+    pub(crate) fn add(&mut self, fetch: &FetchedResponse, now: Time) {
         self.file.add(&fetch.url, &now.to_string(), &fetch.head, &fetch.body, fetch.is_truncated);
         self.is_empty = false;
     }
@@ -41,7 +41,7 @@ impl Archive {
         }
         let (owner, bytes) = (StorageId(self.to.owner), Bytes::from(self.file.finish()));
         let etag = hex(&Md5::digest(&bytes));
-        let Received { body, .. } =
+        let StoredContent { body, .. } =
             objects.receive(owner, &mut stream::iter([Ok(bytes)]), &mut |_| {}).await?;
         let put = PutObject {
             place: ObjectPlace { bucket: self.to.bucket, key: self.key },

@@ -21,9 +21,9 @@ use runtime::calls;
 use runtime::client::Client;
 use tokio::time::{Instant, sleep};
 
-use crate::archive::{Archive, owner_refusal};
-use crate::fetcher::{BODY_BYTES_MAX, Fetch, Fetcher};
-use crate::links::{Links, Source, in_commands};
+use crate::archive::{WarcBatch, owner_refusal};
+use crate::fetcher::{BODY_BYTES_MAX, FetchedResponse, Fetcher};
+use crate::links::{DiscoveredLinks, DiscoverySource, in_commands};
 
 /// After this time a batch asks for no further page.
 const BATCH_MAX: Duration = Duration::from_secs(30);
@@ -38,7 +38,7 @@ const ATTEMPTS_MAX: u32 = 10;
 const REASON_CHARS_MAX: usize = 300;
 
 /// A batch that is being fetched.
-pub(crate) struct Batch<'a> {
+pub(crate) struct CrawlBatch<'a> {
     fetcher: &'a Fetcher,
     pub(crate) client: &'a Client,
     pub(crate) host: &'a HostName,
@@ -48,11 +48,11 @@ pub(crate) struct Batch<'a> {
     pub(crate) pause: Duration,
     /// Before the next one, if that is longer.
     first_pause: Duration,
-    pub(crate) links: Links<'a>,
+    pub(crate) links: DiscoveredLinks<'a>,
     pub(crate) texts: Vec<PageText>,
     /// What is left out of each page, in sentences.
     pub(crate) notes: BTreeMap<Id, Vec<String>>,
-    archive: Option<Archive>,
+    archive: Option<WarcBatch>,
     results: Vec<Fetched>,
 }
 
@@ -68,7 +68,7 @@ pub(crate) async fn run(
             let Ok(settings) = ask(client, &crawl, &ReadCrawlSettings {}).await? else {
                 return Ok(());
             };
-            return Links::seeds(crawl, &settings).deliver(client, None).await;
+            return DiscoveredLinks::seeds(crawl, &settings).deliver(client, None).await;
         }
     };
     let Some(view) = ask(client, &host, &ReadBatch {}).await?.ok().filter(|it| it.batch == id)
@@ -83,7 +83,7 @@ pub(crate) async fn run(
     } else if state == Ok(CrawlState::Running)
         && let Ok(settings) = ask(client, &view.crawl, &ReadCrawlSettings {}).await?
     {
-        let batch = Batch {
+        let batch = CrawlBatch {
             fetcher: &fetcher,
             client,
             host: &host,
@@ -91,13 +91,13 @@ pub(crate) async fn run(
             settings: &settings,
             pause: Duration::from_millis(settings.pause_ms.into()),
             first_pause: Duration::from_millis(view.first_pause_ms.into()),
-            links: Links::new(view.crawl, &settings),
+            links: DiscoveredLinks::new(view.crawl, &settings),
             texts: Vec::new(),
             notes: BTreeMap::new(),
             archive: settings
                 .archive
                 .clone()
-                .map(|it| Archive::new(it, view.crawl, id, client.now())),
+                .map(|it| WarcBatch::new(it, view.crawl, id, client.now())),
             results: Vec::new(),
         };
         end = Box::pin(batch.run(&objects, id)).await?;
@@ -105,7 +105,7 @@ pub(crate) async fn run(
     call(client, &host, &end).await
 }
 
-impl Batch<'_> {
+impl CrawlBatch<'_> {
     async fn run(mut self, objects: &ObjectClient, batch: Id) -> Result<EndBatch, Failure> {
         let unfetched = |pause_ms| EndBatch { batch, results: Vec::new(), pause_ms, failure: None };
         if let Some(reason) = owner_refusal(self.client, self.settings).await? {
@@ -159,7 +159,7 @@ impl Batch<'_> {
             }
             let is_in_trap = *is_in_trap
                 && !self.settings.follows_traps
-                && Source::of(link) != Source::Requisite;
+                && DiscoverySource::of(link) != DiscoverySource::Requisite;
             if is_in_trap || !robots.allows(&link.url) {
                 let outcome = if is_in_trap { PageOutcome::Trap } else { PageOutcome::Disallowed };
                 self.results.push(Fetched::Other(outcome));
@@ -192,7 +192,7 @@ impl Batch<'_> {
         url: &str,
         known: &Validators,
         bytes_max: usize,
-    ) -> Result<Fetch, HostFailure> {
+    ) -> Result<FetchedResponse, HostFailure> {
         let pause = self.pause.max(std::mem::take(&mut self.first_pause));
         if !pause.is_zero() {
             sleep(pause).await;

@@ -11,9 +11,9 @@ const COOKIE_BYTES_MAX: usize = 4_096;
 
 /// Values by domain and name. A domain with a leading dot includes its subdomains. Paths and expiry do not count.
 #[derive(Default)]
-pub(crate) struct Cookies(BTreeMap<(String, String), String>);
+pub(crate) struct CookieJar(BTreeMap<(String, String), String>);
 
-impl Cookies {
+impl CookieJar {
     /// Takes a `Set-Cookie` of a response from this URL.
     pub(crate) fn add(&mut self, url: &str, line: &str) {
         let mut fields = line.split(';').map(|it| it.trim().split_once('='));
@@ -50,7 +50,7 @@ mod tests {
 
     #[test]
     fn a_cookie_returns_only_to_its_domain() {
-        let mut cookies = Cookies::default();
+        let mut cookies = CookieJar::default();
         for line in ["a=1", "b=2; Domain=a.example", "c=3; Domain=b.example", "d=4; Domain=example"]
         {
             cookies.add("http://www.a.example/", line);

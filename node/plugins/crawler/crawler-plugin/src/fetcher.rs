@@ -13,7 +13,7 @@ use http::header::{
 use http::response::Parts;
 use http::{HeaderValue, Request};
 use outbound::{FetchError, WebClient};
-use web_pages::{Kind, Page, decompress, normalize};
+use web_pages::{DocumentKind, WebPage, decompress, normalize};
 
 /// Most of a body that is read, and that it is decompressed to, in bytes.
 pub(crate) const BODY_BYTES_MAX: usize = 8 << 20;
@@ -43,7 +43,7 @@ pub(crate) struct DemoSite {
 
 /// A response.
 #[derive(Clone)]
-pub(crate) struct Fetch {
+pub(crate) struct FetchedResponse {
     pub(crate) url: String,
     pub(crate) head: Parts,
     /// As it was sent.
@@ -58,7 +58,7 @@ impl Fetcher {
         url: &str,
         headers: &[(HeaderName, Option<String>)],
         bytes_max: usize,
-    ) -> Result<Fetch, FetchError> {
+    ) -> Result<FetchedResponse, FetchError> {
         let mut request =
             Request::get(url).header(USER_AGENT, &self.agent).header(ACCEPT_ENCODING, "gzip");
         for (name, value) in headers {
@@ -69,7 +69,7 @@ impl Fetcher {
         let web = self.demo.as_ref().filter(|it| it.serves(url)).map_or(&self.web, |it| &it.web);
         let (response, is_truncated) = web.fetch_start(request, bytes_max, RESPONSE_MAX).await?;
         let (head, body) = response.into_parts();
-        Ok(Fetch { url: url.to_owned(), head, body, is_truncated })
+        Ok(FetchedResponse { url: url.to_owned(), head, body, is_truncated })
     }
 }
 
@@ -84,7 +84,7 @@ fn is_at(url: &str, address: SocketAddr) -> bool {
     normalize(&format!("http://{address}/"), None).is_some_and(|root| url.starts_with(&root))
 }
 
-impl Fetch {
+impl FetchedResponse {
     pub(crate) fn header(&self, name: &HeaderName) -> Option<&str> {
         str::from_utf8(self.head.headers.get(name)?.as_bytes()).ok()
     }
@@ -101,20 +101,26 @@ impl Fetch {
     }
 
     /// Reads its content by its type. One of another type is an empty page.
-    pub(crate) async fn read(&self, content: &[u8]) -> Result<Page, String> {
+    pub(crate) async fn read(&self, content: &[u8]) -> Result<WebPage, String> {
         if let Some(page) = self.parse(content) {
             return Ok(page);
         }
         let text = web_pages::pdf_text(PROGRAM.as_ref(), content).await?;
-        Ok(web_pages::read(Kind::Pdf, &self.url, None, &self.robots_tags(), text.as_bytes()))
+        Ok(web_pages::read(
+            DocumentKind::Pdf,
+            &self.url,
+            None,
+            &self.robots_tags(),
+            text.as_bytes(),
+        ))
     }
 
     /// Reads its content unless that is a PDF, which needs a process.
-    pub(crate) fn parse(&self, content: &[u8]) -> Option<Page> {
+    pub(crate) fn parse(&self, content: &[u8]) -> Option<WebPage> {
         let (content_type, tags) = (self.header(&CONTENT_TYPE), self.robots_tags());
         match web_pages::kind(content_type, content) {
-            None => Some(Page::default()),
-            Some(Kind::Pdf) => None,
+            None => Some(WebPage::default()),
+            Some(DocumentKind::Pdf) => None,
             Some(kind) => Some(web_pages::read(kind, &self.url, content_type, &tags, content)),
         }
     }

@@ -33,7 +33,7 @@ const TRAP_SHAPED: &str = "shaped like a trap";
 
 /// How an address was first found. It is mixed into [`Link::pattern`], so traps are counted apart for each.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum Source {
+pub(crate) enum DiscoverySource {
     /// As a seed, or on a page of another pattern, such as a list of products.
     Listed = 0,
     /// On a page of its own pattern, as the months of a calendar are.
@@ -42,7 +42,7 @@ pub(crate) enum Source {
     Requisite = 2,
 }
 
-impl Source {
+impl DiscoverySource {
     pub(crate) fn of(link: &Link) -> Self {
         let mark = link.pattern ^ pattern(&link.url);
         [Self::Chained, Self::Requisite]
@@ -56,7 +56,7 @@ impl Source {
 pub(crate) type Unfollowed = (&'static str, String);
 
 /// The links that a job has found.
-pub(crate) struct Links<'a> {
+pub(crate) struct DiscoveredLinks<'a> {
     crawl: CrawlId,
     settings: &'a CrawlSettings,
     /// The folders of the seeds, by their hosts without `www.`.
@@ -67,7 +67,7 @@ pub(crate) struct Links<'a> {
     cut: BTreeMap<String, &'static str>,
 }
 
-impl<'a> Links<'a> {
+impl<'a> DiscoveredLinks<'a> {
     pub(crate) fn new(crawl: CrawlId, settings: &'a CrawlSettings) -> Self {
         let mut seeds = BTreeMap::<_, Vec<_>>::new();
         for url in settings.seeds.iter().filter_map(|it| normalize(it, None)) {
@@ -141,7 +141,11 @@ impl<'a> Links<'a> {
                 refused.push((why, url));
             } else {
                 let link = link(url, depth, hops);
-                let source = if link.pattern == own { Source::Chained } else { Source::Listed };
+                let source = if link.pattern == own {
+                    DiscoverySource::Chained
+                } else {
+                    DiscoverySource::Listed
+                };
                 self.insert(Link { pattern: link.pattern ^ source as u64, ..link });
             }
         }
@@ -163,7 +167,10 @@ impl<'a> Links<'a> {
                 refused.push((why, url));
             } else if !self.found.contains_key(&url) {
                 let link = link(url, depth, hops);
-                self.insert(Link { pattern: link.pattern ^ Source::Requisite as u64, ..link });
+                self.insert(Link {
+                    pattern: link.pattern ^ DiscoverySource::Requisite as u64,
+                    ..link
+                });
             }
         }
         refused
@@ -292,7 +299,7 @@ mod tests {
         for (count, scope) in (1..).zip(["folder", "host", "domain", "any"]) {
             let written = json!({ "seeds": ["http://a.example/docs/index.html?a=/b"], "scope": scope, "exclude": ["/print"] });
             let settings = from_value(written).unwrap();
-            let links = Links::new(CrawlId(entity::Id(1)), &settings);
+            let links = DiscoveredLinks::new(CrawlId(entity::Id(1)), &settings);
             let taken: Vec<_> = urls.into_iter().filter(|it| links.is_in_scope(it)).collect();
             assert_eq!(taken, urls[..count], "{scope}");
         }

@@ -10,11 +10,11 @@ use entity::Id;
 use gateway::job_runner::{Failure, run_bulk};
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, ETAG, LAST_MODIFIED};
-use web_pages::Page;
+use web_pages::WebPage;
 
-use crate::batch::{Batch, ask, failed};
-use crate::fetcher::{BODY_BYTES_MAX, Fetch, REDIRECTS_MAX};
-use crate::links::{Source, Unfollowed, host};
+use crate::batch::{CrawlBatch, ask, failed};
+use crate::fetcher::{BODY_BYTES_MAX, FetchedResponse, REDIRECTS_MAX};
+use crate::links::{DiscoverySource, Unfollowed, host};
 
 /// From this depth on any page may be part of a trap, because some traps alternate between patterns.
 const SUSPECT_DEPTH_MIN: u32 = 20;
@@ -22,8 +22,12 @@ const SUSPECT_DEPTH_MIN: u32 = 20;
 /// Longest validator, in bytes.
 const VALIDATOR_BYTES_MAX: usize = 200;
 
-impl Batch<'_> {
-    pub(crate) async fn read(&mut self, link: &Link, fetch: &Fetch) -> Result<Fetched, Failure> {
+impl CrawlBatch<'_> {
+    pub(crate) async fn read(
+        &mut self,
+        link: &Link,
+        fetch: &FetchedResponse,
+    ) -> Result<Fetched, Failure> {
         let status = fetch.head.status;
         if let Some(to) = fetch.redirect() {
             return Ok(self.follow(link, to));
@@ -63,17 +67,19 @@ impl Batch<'_> {
     async fn keep(
         &mut self,
         link: &Link,
-        fetch: &Fetch,
-        mut page: Page,
+        fetch: &FetchedResponse,
+        mut page: WebPage,
         body: &[u8],
     ) -> Result<Content, Failure> {
-        let source = Source::of(link);
-        if source == Source::Requisite && self.links.refusal(&link.url, link.depth).is_some() {
-            page = Page { requisites: page.requisites, ..Page::default() };
+        let source = DiscoverySource::of(link);
+        if source == DiscoverySource::Requisite
+            && self.links.refusal(&link.url, link.depth).is_some()
+        {
+            page = WebPage { requisites: page.requisites, ..WebPage::default() };
         }
         let is_blank = page.text.is_empty() && page.title.is_empty();
         let is_cut = fetch.is_truncated || body.len() >= BODY_BYTES_MAX || page.is_cut();
-        if is_blank && source == Source::Requisite {
+        if is_blank && source == DiscoverySource::Requisite {
             self.note(link, "It is only archived, as a requisite of a page.");
         } else if is_blank {
             let kind = fetch.header(&CONTENT_TYPE).unwrap_or("unknown");
@@ -95,7 +101,7 @@ impl Batch<'_> {
             None if digest.is_some() => Canonicity::Canonical,
             None => Canonicity::Unindexable,
         };
-        let is_suspect = source == Source::Chained || link.depth >= SUSPECT_DEPTH_MIN;
+        let is_suspect = source == DiscoverySource::Chained || link.depth >= SUSPECT_DEPTH_MIN;
         let (simhash, page) = if is_suspect {
             run_bulk(self.client, move || (page.vocabulary(), page)).await?
         } else {
@@ -104,7 +110,7 @@ impl Batch<'_> {
         let mut refused =
             self.links.add(link, page.canonical.into_iter().chain(page.links), link.depth + 1, 0);
         if self.settings.archives_requisites {
-            let hops = if source == Source::Requisite { link.hops + 1 } else { 0 };
+            let hops = if source == DiscoverySource::Requisite { link.hops + 1 } else { 0 };
             refused.extend(self.links.add_requisites(page.requisites, link.depth + 1, hops));
         }
         self.note_links(link, refused);
@@ -150,9 +156,11 @@ impl Batch<'_> {
         } else if link.depth == 0 && !self.links.is_in_scope(&to) {
             return failed(&format!("it redirects out of scope, to {to}"));
         } else {
-            let refused = match Source::of(link) {
-                Source::Requisite => self.links.add_requisites(vec![to], link.depth, link.hops + 1),
-                Source::Listed | Source::Chained => {
+            let refused = match DiscoverySource::of(link) {
+                DiscoverySource::Requisite => {
+                    self.links.add_requisites(vec![to], link.depth, link.hops + 1)
+                }
+                DiscoverySource::Listed | DiscoverySource::Chained => {
                     self.links.add(link, [to], link.depth, link.hops + 1)
                 }
             };
@@ -162,7 +170,7 @@ impl Batch<'_> {
     }
 
     /// None unless the page names another address of the crawl as canonical.
-    async fn canonicity(&self, link: &Link, page: &Page) -> Result<Option<Canonicity>, Failure> {
+    async fn canonicity(&self, link: &Link, page: &WebPage) -> Result<Option<Canonicity>, Failure> {
         let url =
             page.canonical.as_ref().filter(|it| **it != link.url && self.links.is_in_scope(it));
         let named =

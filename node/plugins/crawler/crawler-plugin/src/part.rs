@@ -11,7 +11,7 @@ use gateway::job_runner::Worker;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::picture_memory::PictureMemory;
 use http::HeaderValue;
-use outbound::{Egress, Guard};
+use outbound::{Egress, EgressGuard};
 use serde::Deserialize;
 
 use crate::fetcher::{DemoSite, Fetcher};
@@ -25,7 +25,7 @@ const BATCHES_AT_ONCE: u32 = 256;
 /// Reads the web.
 #[derive(Debug)]
 pub struct Crawler {
-    guard: Guard,
+    guard: EgressGuard,
     agent: HeaderValue,
     demo_address_file: PathBuf,
 }
@@ -45,7 +45,7 @@ impl Part for Crawler {
 
     fn read(config: &Config) -> Result<Self, SettingError> {
         let Settings { allowed_networks, contact, demo_address_file } = SECTION.read(config)?;
-        let guard = Guard::new(&allowed_networks);
+        let guard = EgressGuard::new(&allowed_networks);
         let guard = guard.map_err(|why| SECTION.refuse(format_args!("allowed_networks: {why}")))?;
         let agent = if contact.is_empty() { "roost".into() } else { format!("roost (+{contact})") };
         let agent =

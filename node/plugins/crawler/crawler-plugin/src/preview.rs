@@ -7,13 +7,13 @@ use crawler::previews::api::{PICTURE_BYTES_MAX, PreviewJob, PreviewPicture, Stor
 use gateway::job_runner::{Failure, Job, JobHandle};
 use gateway::picture_memory::PictureMemory;
 use http::header::{CONTENT_TYPE, COOKIE, SET_COOKIE};
-use images::{Output, Picture, Shape, decoding_bytes};
+use images::{Picture, PictureOutputFormat, ResizeSpec, decoding_bytes};
 use tokio::task::spawn_blocking;
-use web_pages::{Page, file_name, normalize, oembed};
+use web_pages::{WebPage, file_name, normalize, oembed};
 
 use crate::batch::call;
-use crate::cookies::Cookies;
-use crate::fetcher::{BODY_BYTES_MAX, Fetch, Fetcher, REDIRECTS_MAX};
+use crate::cookies::CookieJar;
+use crate::fetcher::{BODY_BYTES_MAX, FetchedResponse, Fetcher, REDIRECTS_MAX};
 
 /// Most of a page that is read, in bytes. Some have a megabyte of scripts before their title.
 const PAGE_BYTES_MAX: usize = 2 << 20;
@@ -37,7 +37,7 @@ pub(crate) async fn run(
 }
 
 async fn fetch(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option<StorePreview> {
-    let mut visit = Visit { fetcher, cookies: Cookies::default() };
+    let mut visit = PreviewFetch { fetcher, cookies: CookieJar::default() };
     let (mut fetch, mut page) = visit.page(url).await?;
     let mut refresh = page.refresh.take().filter(|it| *it != fetch.url);
     for _ in 0..REFRESHES_MAX {
@@ -80,18 +80,18 @@ async fn fetch(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option<S
     Some(preview)
 }
 
-fn is_picture(fetch: &Fetch) -> bool {
+fn is_picture(fetch: &FetchedResponse) -> bool {
     fetch.header(&CONTENT_TYPE).is_some_and(|it| it.starts_with("image/"))
 }
 
-fn has_card(page: &Page) -> bool {
+fn has_card(page: &WebPage) -> bool {
     !page.title.is_empty()
         || !page.description.is_empty()
         || page.picture.is_some()
         || page.oembed.is_some()
 }
 
-async fn picture(memory: &PictureMemory, fetch: Fetch) -> Option<PreviewPicture> {
+async fn picture(memory: &PictureMemory, fetch: FetchedResponse) -> Option<PreviewPicture> {
     if fetch.is_truncated {
         return None;
     }
@@ -101,29 +101,29 @@ async fn picture(memory: &PictureMemory, fetch: Fetch) -> Option<PreviewPicture>
     let _reserved = memory.reserve(file.clone(), decoding_bytes).await.ok()?;
     let encode = move || {
         let picture = Picture::read(&file).ok()?.into_still();
-        let mut sizes = WIDTHS
-            .into_iter()
-            .filter_map(|width| picture.render(Shape::Within { width }, Output::Webp).ok());
+        let mut sizes = WIDTHS.into_iter().filter_map(|width| {
+            picture.render(ResizeSpec::Within { width }, PictureOutputFormat::Webp).ok()
+        });
         sizes.find(|it| it.len() <= PICTURE_BYTES_MAX).map(PreviewPicture)
     };
     spawn_blocking(encode).await.ok()?
 }
 
 /// The requests of one preview.
-struct Visit<'a> {
+struct PreviewFetch<'a> {
     fetcher: &'a Fetcher,
-    cookies: Cookies,
+    cookies: CookieJar,
 }
 
-impl Visit<'_> {
-    async fn page(&mut self, url: &str) -> Option<(Fetch, Page)> {
+impl PreviewFetch<'_> {
+    async fn page(&mut self, url: &str) -> Option<(FetchedResponse, WebPage)> {
         let fetch = self.follow(url, PAGE_BYTES_MAX).await?;
         let page = fetch.read(&fetch.content().ok()?).await.ok()?;
         Some((fetch, page))
     }
 
     /// The successful response at the end of some redirects.
-    async fn follow(&mut self, url: &str, bytes_max: usize) -> Option<Fetch> {
+    async fn follow(&mut self, url: &str, bytes_max: usize) -> Option<FetchedResponse> {
         let mut url = normalize(url, None)?;
         for _ in 0..=REDIRECTS_MAX {
             let headers = [(COOKIE, self.cookies.header(&url))];

@@ -7,7 +7,7 @@ use crawler::crawls::api::{HostFailure, ROBOTS_BYTES_MAX, StoreRobots, Validator
 use gateway::job_runner::Failure;
 use web_pages::Robots;
 
-use crate::batch::{Batch, call, host_failure};
+use crate::batch::{CrawlBatch, call, host_failure};
 use crate::fetcher::REDIRECTS_MAX;
 
 /// Most of the file that is read, in bytes.
@@ -19,7 +19,7 @@ const SITEMAPS_MAX: usize = 50;
 /// Longest `Crawl-delay`. A host that asks for more is not crawled.
 const DELAY_MAX: Duration = Duration::from_mins(10);
 
-impl Batch<'_> {
+impl CrawlBatch<'_> {
     /// Yields the rules, and takes their delay and their sitemaps.
     pub(crate) async fn robots(&mut self) -> Result<Result<Robots, HostFailure>, Failure> {
         let robots = if let Some(rules) = &self.view.robots {

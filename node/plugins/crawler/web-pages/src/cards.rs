@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::page::{Page, TITLE_CHARS_MAX};
+use crate::page::{TITLE_CHARS_MAX, WebPage};
 use crate::text::line;
 use crate::urls::normalize;
 
@@ -14,13 +14,13 @@ const SURROUNDINGS: [&str; 5] =
     ["BreadcrumbList", "ImageObject", "Organization", "Person", "WebSite"];
 
 /// Reads the title and the picture of an oEmbed response in JSON.
-pub fn oembed(url: &str, body: &[u8]) -> Page {
+pub fn oembed(url: &str, body: &[u8]) -> WebPage {
     let card = parse(body);
     let photo = card["url"].as_str().filter(|_| card["type"] == "photo");
-    Page {
+    WebPage {
         title: line(card["title"].as_str().unwrap_or_default(), TITLE_CHARS_MAX),
         picture: photo.or(card["thumbnail_url"].as_str()).and_then(|it| normalize(it, Some(url))),
-        ..Page::default()
+        ..WebPage::default()
     }
 }
 

@@ -14,7 +14,7 @@ use lol_html::{HtmlRewriter, MemorySettings, Settings, doc_comments, doc_text, e
 use url::Url;
 
 use crate::fingerprints::digest;
-use crate::page::{Directives, Page, TITLE_CHARS_MAX};
+use crate::page::{RobotsDirectives, TITLE_CHARS_MAX, WebPage};
 use crate::robots::AGENT;
 use crate::text::{clean, line};
 use crate::urls::{resolve, resolve_all};
@@ -61,8 +61,8 @@ pub(crate) fn read(
     url: &str,
     body: &[u8],
     declared: Option<&'static Encoding>,
-    directives: &mut Directives,
-) -> Page {
+    directives: &mut RobotsDirectives,
+) -> WebPage {
     let start = &body[..body.len().min(PRESCAN_BYTES_MAX)];
     let in_meta = once_with(|| scan(&String::from_utf8_lossy(start)).charset).flatten();
     let (html, encoding) = charset::decode(body, declared.into_iter().chain(in_meta));
@@ -83,7 +83,7 @@ pub(crate) fn read(
     };
     let (title, text) = (first(&TITLES, TITLE_CHARS_MAX), scan.own_text());
     let own_title = first(&["title"], TITLE_CHARS_MAX);
-    Page {
+    WebPage {
         digest: digest(&text, &[&title, &own_title, &scan.media]),
         own_title: Some(own_title).filter(|it| !it.is_empty() && *it != title),
         title,
@@ -102,7 +102,7 @@ pub(crate) fn read(
 
 /// An element whose text is read, although it is not shown.
 #[derive(Clone, Copy)]
-enum Unshown {
+enum HiddenElement {
     Title,
     Style,
     LinkedData,
@@ -110,16 +110,16 @@ enum Unshown {
 
 /// What has been found in a document so far. Entities are decoded, URLs are as written.
 #[derive(Default)]
-struct Scan<'a> {
+struct HtmlScan<'a> {
     html: &'a str,
     /// End of the last token.
     offset: usize,
     /// The text node so far. An entity may span two chunks.
     node: String,
-    unshown: Option<Unshown>,
-    hidden: Region,
-    boilerplate: Region,
-    main: Region,
+    unshown: Option<HiddenElement>,
+    hidden: ElementRegion,
+    boilerplate: ElementRegion,
+    main: ElementRegion,
     /// Whether it marks its main content as such, and not only as articles.
     has_main: bool,
     all_text: String,
@@ -140,8 +140,8 @@ struct Scan<'a> {
     oembed: Option<String>,
 }
 
-fn scan(html: &str) -> Scan<'_> {
-    let scan = RefCell::new(Scan { html, ..Scan::default() });
+fn scan(html: &str) -> HtmlScan<'_> {
+    let scan = RefCell::new(HtmlScan { html, ..HtmlScan::default() });
     let settings = Settings::new()
         .with_strict(false)
         .with_memory_settings(MemorySettings::new().with_max_allowed_memory_usage(PARSER_BYTES_MAX))
@@ -163,7 +163,7 @@ fn scan(html: &str) -> Scan<'_> {
     scan.into_inner()
 }
 
-impl Scan<'_> {
+impl HtmlScan<'_> {
     /// The text without menus. Articles that are the lesser part of a page are teasers or comments.
     fn own_text(&self) -> String {
         let is_main = self.has_main || 2 * self.main_text.len() > self.content_text.len();
@@ -177,10 +177,10 @@ impl Scan<'_> {
         let name = element.tag_name();
         self.separate(&name);
         self.unshown = match name.as_str() {
-            "title" if !self.hidden.is_open() => Some(Unshown::Title),
-            "style" => Some(Unshown::Style),
+            "title" if !self.hidden.is_open() => Some(HiddenElement::Title),
+            "style" => Some(HiddenElement::Style),
             "script" if has_word(element, "type", "application/ld+json") => {
-                Some(Unshown::LinkedData)
+                Some(HiddenElement::LinkedData)
             }
             _ => None,
         };
@@ -292,9 +292,9 @@ impl Scan<'_> {
             let mut node = take(&mut self.node);
             match self.unshown {
                 None => self.push(&unescape(&node)),
-                Some(Unshown::Title) => self.note("title", &node),
-                Some(Unshown::Style) => self.requisites.extend(requisites::in_css(&node)),
-                Some(Unshown::LinkedData) => {
+                Some(HiddenElement::Title) => self.note("title", &node),
+                Some(HiddenElement::Style) => self.requisites.extend(requisites::in_css(&node)),
+                Some(HiddenElement::LinkedData) => {
                     for (key, value) in cards::linked_data(&node) {
                         self.note(key, &value);
                     }
@@ -345,12 +345,12 @@ impl Scan<'_> {
 
 /// The outermost open element of some role, and how many of its name are open.
 #[derive(Default)]
-struct Region {
+struct ElementRegion {
     name: String,
     depth: usize,
 }
 
-impl Region {
+impl ElementRegion {
     fn is_open(&self) -> bool {
         self.depth > 0
     }

@@ -24,7 +24,7 @@ mod warc;
 
 pub use cards::oembed;
 pub use compression::decompress;
-pub use page::{Kind, LINKS_MAX, Page, TEXT_BYTES_MAX, kind, read};
+pub use page::{DocumentKind, LINKS_MAX, TEXT_BYTES_MAX, WebPage, kind, read};
 pub use pdf::{PDF_WORKER_ARGUMENT, pdf_text, serve_pdf};
 pub use robots::Robots;
 pub use sitemaps::{Sitemap, sitemap};

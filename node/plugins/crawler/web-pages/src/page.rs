@@ -20,7 +20,7 @@ const SNIFF_BYTES_MAX: usize = 1_445;
 
 /// What a document says. Texts are in NFC, have collapsed whitespace and no control characters, and URLs are normalised.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Page {
+pub struct WebPage {
     /// From Open Graph, a Twitter card, `title` or JSON-LD, at most 300 characters. Only HTML has one.
     pub title: String,
     /// The `title` element, if a card gives the page another title. At most 300 characters.
@@ -49,7 +49,7 @@ pub struct Page {
     pub digest: Option<u128>,
 }
 
-impl Page {
+impl WebPage {
     /// Hashes its words, whatever their order and the numbers between them. None if they are few.
     pub fn vocabulary(&self) -> Option<u64> {
         fingerprints::vocabulary([&self.title, &self.text])
@@ -63,7 +63,7 @@ impl Page {
 
 /// A format that can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum DocumentKind {
     /// HTML or XHTML.
     Html,
     /// A style sheet, which has only requisites.
@@ -75,14 +75,14 @@ pub enum Kind {
 }
 
 /// Returns the kind of a response by its `Content-Type`, or by sniffing if it has none.
-pub fn kind(content_type: Option<&str>, body: &[u8]) -> Option<Kind> {
+pub fn kind(content_type: Option<&str>, body: &[u8]) -> Option<DocumentKind> {
     let essence = content_type.and_then(|it| it.split([';', ',']).next()).unwrap_or_default();
     match essence.trim().to_ascii_lowercase().as_str() {
-        "text/html" | "application/xhtml+xml" => Some(Kind::Html),
-        "text/css" => Some(Kind::Css),
-        "text/plain" | "text/markdown" => Some(Kind::Text),
-        "application/pdf" | "application/x-pdf" => Some(Kind::Pdf),
-        "application/octet-stream" => sniff(body).filter(|it| *it == Kind::Pdf),
+        "text/html" | "application/xhtml+xml" => Some(DocumentKind::Html),
+        "text/css" => Some(DocumentKind::Css),
+        "text/plain" | "text/markdown" => Some(DocumentKind::Text),
+        "application/pdf" | "application/x-pdf" => Some(DocumentKind::Pdf),
+        "application/octet-stream" => sniff(body).filter(|it| *it == DocumentKind::Pdf),
         "" => sniff(body),
         _ => None,
     }
@@ -92,26 +92,26 @@ pub fn kind(content_type: Option<&str>, body: &[u8]) -> Option<Kind> {
 ///
 /// The body of a PDF is the result of [`pdf_text`](crate::pdf_text).
 pub fn read(
-    kind: Kind,
+    kind: DocumentKind,
     url: &str,
     content_type: Option<&str>,
     robots_tag: &[&str],
     body: &[u8],
-) -> Page {
-    let mut directives = Directives::default();
+) -> WebPage {
+    let mut directives = RobotsDirectives::default();
     for value in robots_tag {
         directives.add(value);
     }
     let declared = content_type.and_then(charset::in_parameters);
     let mut page = match kind {
-        Kind::Html => html::read(url, body, declared, &mut directives),
-        Kind::Css => {
+        DocumentKind::Html => html::read(url, body, declared, &mut directives),
+        DocumentKind::Css => {
             let found = requisites::in_css(&charset::decode(body, declared).0);
             let requisites = urls::resolve_all(&found, Url::parse(url).ok().as_ref(), UTF_8);
-            Page { requisites, ..Page::default() }
+            WebPage { requisites, ..WebPage::default() }
         }
-        Kind::Text => text::read(&charset::decode(body, declared).0),
-        Kind::Pdf => text::read(&String::from_utf8_lossy(body)),
+        DocumentKind::Text => text::read(&charset::decode(body, declared).0),
+        DocumentKind::Pdf => text::read(&String::from_utf8_lossy(body)),
     };
     page.is_noindex = directives.is_noindex;
     if directives.is_nofollow {
@@ -123,12 +123,12 @@ pub fn read(
 
 /// The robots directives of headers and `meta` elements that apply to us.
 #[derive(Default)]
-pub(crate) struct Directives {
+pub(crate) struct RobotsDirectives {
     is_noindex: bool,
     is_nofollow: bool,
 }
 
-impl Directives {
+impl RobotsDirectives {
     /// Adds a list of directives. A prefix `agent:` holds until the next one.
     pub(crate) fn add(&mut self, list: &str) {
         let mut applies = true;
@@ -148,7 +148,7 @@ impl Directives {
     }
 }
 
-fn sniff(body: &[u8]) -> Option<Kind> {
+fn sniff(body: &[u8]) -> Option<DocumentKind> {
     let (start, _) = charset::decode(&body[..body.len().min(SNIFF_BYTES_MAX)], []);
     let start = start.trim_start().to_ascii_lowercase();
     let tags = [
@@ -164,11 +164,11 @@ fn sniff(body: &[u8]) -> Option<Kind> {
         "<a ",
     ];
     if start.starts_with("%pdf-") {
-        Some(Kind::Pdf)
+        Some(DocumentKind::Pdf)
     } else if start.starts_with('<') {
-        tags.iter().any(|it| start.contains(it)).then_some(Kind::Html)
+        tags.iter().any(|it| start.contains(it)).then_some(DocumentKind::Html)
     } else {
         let is_binary = start.bytes().any(|it| it < b' ' && !it.is_ascii_whitespace());
-        (!start.is_empty() && !is_binary).then_some(Kind::Text)
+        (!start.is_empty() && !is_binary).then_some(DocumentKind::Text)
     }
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{ExitCode, Output, Stdio};
 use std::time::Duration;
 
-use confine::{Limits, confine};
+use confine::{ProcessLimits, confine};
 
 use crate::page::TEXT_BYTES_MAX;
 
@@ -49,7 +49,8 @@ pub fn serve_pdf() -> ExitCode {
 }
 
 fn extract() -> Result<String, Box<dyn Error>> {
-    let limits = Limits { address_bytes: ADDRESS_BYTES_MAX, cpu_seconds: Some(TIMEOUT.as_secs()) };
+    let limits =
+        ProcessLimits { address_bytes: ADDRESS_BYTES_MAX, cpu_seconds: Some(TIMEOUT.as_secs()) };
     if confine(limits)?.contains(&"seccomp") {
         return Err("seccomp is not available".into());
     }

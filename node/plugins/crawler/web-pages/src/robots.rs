@@ -23,19 +23,19 @@ const DELAY_MAX: Duration = Duration::from_hours(24);
 /// What a robots.txt says to the agent `roost`.
 #[derive(Clone, Debug, Default)]
 pub struct Robots {
-    group: Group,
+    group: RobotsGroup,
     sitemaps: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Group {
-    rules: Vec<Rule>,
+struct RobotsGroup {
+    rules: Vec<RobotsRule>,
     rules_bytes: usize,
     delay: Option<Duration>,
 }
 
 #[derive(Clone, Debug)]
-struct Rule {
+struct RobotsRule {
     pattern: String,
     is_allowed: bool,
 }
@@ -43,7 +43,7 @@ struct Rule {
 impl Robots {
     /// Reads the whole lines within the first 500 KiB, and skips those that are invalid.
     pub fn parse(file: &[u8]) -> Self {
-        let (mut ours, mut general, mut sitemaps) = (None, Group::default(), Vec::new());
+        let (mut ours, mut general, mut sitemaps) = (None, RobotsGroup::default(), Vec::new());
         let (mut is_ours, mut is_general, mut has_rules) = (false, false, false);
         for (key, value) in records(file) {
             let text = from_utf8(value).unwrap_or_default();
@@ -63,7 +63,7 @@ impl Robots {
                 _ => {}
             }
             if is_ours {
-                ours.get_or_insert_with(Group::default).add(&key, value);
+                ours.get_or_insert_with(RobotsGroup::default).add(&key, value);
             } else if is_general {
                 general.add(&key, value);
             }
@@ -94,18 +94,18 @@ impl Robots {
     /// Writes a robots.txt of at most 500 KiB with the same verdicts and delay, and without sitemaps.
     pub fn compact(&self) -> String {
         let delay = self.delay().map(|it| format!("Crawl-delay:{}\n", it.as_secs_f64()));
-        let rules = self.group.rules.iter().map(Rule::line);
+        let rules = self.group.rules.iter().map(RobotsRule::line);
         ["User-agent:*\n".to_owned()].into_iter().chain(delay).chain(rules).collect()
     }
 }
 
-impl Group {
+impl RobotsGroup {
     fn add(&mut self, key: &[u8], value: &[u8]) {
         match key {
             b"allow" | b"disallow" if matches!(value.first(), Some(b'/' | b'*')) => {
                 let pattern =
                     value.strip_suffix(b"$").map_or_else(|| literal(value), |it| literal(it) + "$");
-                let rule = Rule { pattern, is_allowed: key == b"allow" };
+                let rule = RobotsRule { pattern, is_allowed: key == b"allow" };
                 self.rules_bytes += rule.line().len();
                 if self.rules_bytes <= RULES_BYTES_MAX {
                     self.rules.push(rule);
@@ -121,7 +121,7 @@ impl Group {
     }
 }
 
-impl Rule {
+impl RobotsRule {
     /// Matches without backtracking: the earliest match of each piece leaves the most for the next.
     fn matches(&self, target: &str) -> bool {
         let anchored = self.pattern.strip_suffix('$');

@@ -5,11 +5,11 @@ use std::borrow::Cow;
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 
 use crate::fingerprints::digest;
-use crate::page::{Page, TEXT_BYTES_MAX};
+use crate::page::{TEXT_BYTES_MAX, WebPage};
 
-pub(crate) fn read(text: &str) -> Page {
+pub(crate) fn read(text: &str) -> WebPage {
     let text = clean(text);
-    Page { digest: digest(&text, &[]), text, ..Page::default() }
+    WebPage { digest: digest(&text, &[]), text, ..WebPage::default() }
 }
 
 /// Cleans a text, and cuts it at a number of characters.

@@ -6,28 +6,28 @@ use drive::drive::api::{DriveEntry, DriveError, Expected, Inspect};
 use entity::{Id, Problem, Refusal, Time};
 
 use super::locks::read_token;
-use super::request::{Dav, malformed};
+use super::request::{DavRequest, malformed};
 
 /// Most lists of a header `If`. Each may name another path, which takes a query.
 const LISTS_MAX: usize = 32;
 
 /// Terms that all have to hold for one resource.
 #[derive(Debug, Eq, PartialEq)]
-struct List<'a> {
+struct IfList<'a> {
     /// Its address; none for that of the request.
     resource: Option<&'a str>,
     /// Each with whether it has to be true.
-    terms: Vec<(bool, Term<'a>)>,
+    terms: Vec<(bool, IfTerm<'a>)>,
 }
 
 #[derive(Debug, Eq, PartialEq)]
-enum Term<'a> {
+enum IfTerm<'a> {
     /// A lock token; none if it is not one of ours.
     Token(Option<Id>),
     Tag(&'a str),
 }
 
-impl Dav {
+impl DavRequest {
     /// Refuses unless the conditions hold, and notes what they have seen. A read leaves `If-None-Match` to its response.
     pub(super) async fn check_conditions(&mut self, is_read: bool) -> Result<(), Problem> {
         let entry = self.found.entry.as_ref();
@@ -52,7 +52,7 @@ impl Dav {
         let lists =
             self.header("if")?.map(|it| read(it).ok_or_else(|| malformed("If"))).transpose()?;
         let (mut holds, mut tokens) = (lists.is_none(), Vec::new());
-        for List { resource, terms } in lists.into_iter().flatten() {
+        for IfList { resource, terms } in lists.into_iter().flatten() {
             let path = resource.map_or(Ok(Some(self.path.clone())), |it| self.path_of(it))?;
             let Some(path) = path else { continue };
             let entry = if path == self.path {
@@ -72,7 +72,7 @@ impl Dav {
             for (wanted, term) in terms {
                 is_true &= wanted
                     == match term {
-                        Term::Token(token) => {
+                        IfTerm::Token(token) => {
                             tokens.extend(token);
                             let mut locks = self.found.locks.iter();
                             locks.any(|it| {
@@ -80,7 +80,7 @@ impl Dav {
                                     && (is_probe || it.covers(&path) || it.covers(&folder))
                             })
                         }
-                        Term::Tag(tag) => {
+                        IfTerm::Tag(tag) => {
                             expected.push(Expected::of(&path, entry.as_ref()));
                             has_tag(entry.as_ref(), tag)
                         }
@@ -104,7 +104,7 @@ fn has_tag(entry: Option<&DriveEntry>, tag: &str) -> bool {
 }
 
 /// Parses a header `If`. One of its lists has to hold.
-fn read(mut text: &str) -> Option<Vec<List<'_>>> {
+fn read(mut text: &str) -> Option<Vec<IfList<'_>>> {
     let (mut lists, mut resource) = (Vec::new(), None);
     while !text.trim_start().is_empty() && lists.len() < LISTS_MAX {
         resource = enclosed(&mut text, '<', '>').or(resource);
@@ -114,14 +114,14 @@ fn read(mut text: &str) -> Option<Vec<List<'_>>> {
             text = text.trim_start();
             let negated = text.split_at_checked(3).filter(|it| it.0.eq_ignore_ascii_case("not"));
             text = negated.map_or(text, |it| it.1);
-            let token = enclosed(&mut text, '<', '>').map(|it| Term::Token(read_token(it)));
+            let token = enclosed(&mut text, '<', '>').map(|it| IfTerm::Token(read_token(it)));
             terms.push((
                 negated.is_none(),
-                token.or_else(|| enclosed(&mut text, '[', ']').map(Term::Tag))?,
+                token.or_else(|| enclosed(&mut text, '[', ']').map(IfTerm::Tag))?,
             ));
         }
         text = &text.trim_start()[1..];
-        lists.push(List { resource, terms });
+        lists.push(IfList { resource, terms });
     }
     (!lists.is_empty() && text.trim_start().is_empty()).then_some(lists)
 }
@@ -140,11 +140,11 @@ mod tests {
     #[test]
     fn lists_are_read() {
         let text = "<http://a/dav/b> (<urn:uuid:00000000-0000-0000-0000-000000000007> [\"x\"]) (Not <DAV:no-lock>)";
-        let first = vec![(true, Term::Token(Some(Id(7)))), (true, Term::Tag("\"x\""))];
-        let lists = [first, vec![(false, Term::Token(None))]];
+        let first = vec![(true, IfTerm::Token(Some(Id(7)))), (true, IfTerm::Tag("\"x\""))];
+        let lists = [first, vec![(false, IfTerm::Token(None))]];
         assert_eq!(
             read(text),
-            Some(lists.map(|terms| List { resource: Some("http://a/dav/b"), terms }).into())
+            Some(lists.map(|terms| IfList { resource: Some("http://a/dav/b"), terms }).into())
         );
         for wrong in
             ["", "()", "(<a>", "<a>", "(<a>) b", "(Not)", "(é한)", &"(<a>)".repeat(LISTS_MAX + 1)]

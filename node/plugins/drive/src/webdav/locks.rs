@@ -7,7 +7,7 @@ use drive::drive::api::{DriveError, Lock, LockPath, RefreshLock, ShareKey, Unloc
 use entity::{Id, Problem, Refusal, Time};
 use media::uploads::ascii;
 
-use super::request::{BAD_REQUEST, Dav, href, malformed};
+use super::request::{BAD_REQUEST, DavRequest, href, malformed};
 use super::xml;
 
 pub(super) const SUPPORTED: &str = "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype>\
@@ -15,7 +15,7 @@ pub(super) const SUPPORTED: &str = "<D:lockentry><D:lockscope><D:exclusive/></D:
 
 const SCHEME: &str = "urn:uuid:";
 
-impl Dav {
+impl DavRequest {
     pub(super) async fn lock(self, body: Body) -> Result<Response, Problem> {
         let (body, share, path) =
             (self.request.read(body).await?, self.session.share, self.path.clone());

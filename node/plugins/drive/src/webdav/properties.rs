@@ -15,10 +15,10 @@ use roxmltree::Node;
 
 use super::locks::{SUPPORTED, discovery};
 use super::report::{REPORTS, sync_token};
-use super::request::{BAD_REQUEST, Dav, href};
-use super::xml::{self, DAV, Name, about, escape, propstat};
+use super::request::{BAD_REQUEST, DavRequest, href};
+use super::xml::{self, DAV, PropertyName, about, escape, propstat};
 use crate::reading::{http_date, media_type};
-use crate::session::Session;
+use crate::session::DriveSession;
 
 /// The properties that the server computes, and that `allprop` has. npm's `webdav` looks for the quota there.
 const LIVE: [&str; 11] = [
@@ -43,27 +43,27 @@ const WINDOWS_TIME: (&str, &str) = ("urn:schemas-microsoft-com:", "Win32LastModi
 
 /// The properties that a request wants.
 #[derive(Debug)]
-pub(super) enum Wanted {
+pub(super) enum PropertySelection {
     All,
     Names,
-    These(Vec<Name>),
+    These(Vec<PropertyName>),
 }
 
 /// Writes what a request wants to know of entries.
-pub(super) struct Describer {
-    session: Arc<Session>,
-    wanted: Wanted,
+pub(super) struct PropertyWriter {
+    session: Arc<DriveSession>,
+    wanted: PropertySelection,
     locks: Vec<Lock>,
     now: Time,
     usage: Option<Usage>,
     token: Option<String>,
 }
 
-impl Dav {
+impl DavRequest {
     pub(super) async fn find_properties(self, body: Body) -> Result<Response, Problem> {
         let body = self.request.read(body).await?;
         let wanted = if body.is_empty() {
-            Wanted::All
+            PropertySelection::All
         } else {
             wanted(xml::parse(&body, "propfind")?.root_element())?
         };
@@ -85,7 +85,7 @@ impl Dav {
         };
         let names = |all: Vec<&Property>| -> String {
             let name = |it: &Property| {
-                Name { namespace: it.namespace.clone(), local: it.name.clone() }.element()
+                PropertyName { namespace: it.namespace.clone(), local: it.name.clone() }.element()
             };
             all.into_iter().map(name).collect()
         };
@@ -112,12 +112,15 @@ impl Dav {
         }
     }
 
-    pub(super) async fn describer(&self, wanted: Wanted) -> Result<Describer, Problem> {
+    pub(super) async fn describer(
+        &self,
+        wanted: PropertySelection,
+    ) -> Result<PropertyWriter, Problem> {
         let (session, locks) = (Arc::clone(&self.session), self.found.locks.clone());
-        let names = |start: &str| matches!(&wanted, Wanted::These(all) if all.iter().any(|it| it.local.starts_with(start)));
+        let names = |start: &str| matches!(&wanted, PropertySelection::These(all) if all.iter().any(|it| it.local.starts_with(start)));
         let (mut usage, mut token) = (None, None);
         let is_folder = self.entry()?.file.is_none();
-        let wants_quota = names("quota-") || !matches!(wanted, Wanted::These(_));
+        let wants_quota = names("quota-") || !matches!(wanted, PropertySelection::These(_));
         // How much an owner stores is not for members.
         if is_folder && wants_quota && session.share.is_none() {
             usage = Some(session.objects.ask(session.storage(), &ReadUsage {}).await?);
@@ -130,7 +133,7 @@ impl Dav {
             };
             token = session.ask(&list).await?.changes.map(sync_token);
         }
-        Ok(Describer {
+        Ok(PropertyWriter {
             session,
             wanted,
             locks,
@@ -141,7 +144,7 @@ impl Dav {
     }
 }
 
-impl Describer {
+impl PropertyWriter {
     /// The pages of a listing, each with whether it is the last. `first` goes before them, and the token of a report behind.
     pub(super) fn pages(
         self,
@@ -164,9 +167,11 @@ impl Describer {
     }
 
     pub(super) async fn describe(&self, entries: &[DriveEntry]) -> Result<String, Problem> {
-        let is_live =
-            |it: &Name| it.namespace == DAV && is_computed(&it.local) && it.local != "displayname";
-        let needs_dead = !matches!(&self.wanted, Wanted::These(all) if all.iter().all(is_live));
+        let is_live = |it: &PropertyName| {
+            it.namespace == DAV && is_computed(&it.local) && it.local != "displayname"
+        };
+        let needs_dead =
+            !matches!(&self.wanted, PropertySelection::These(all) if all.iter().all(is_live));
         let mut text = String::new();
         for entries in entries.chunks(DESCRIBED_MAX) {
             let read = ReadProperties {
@@ -187,7 +192,7 @@ impl Describer {
     }
 
     fn properties(&self, entry: &DriveEntry, dead: &[Property]) -> String {
-        let value = |name: &Name| {
+        let value = |name: &PropertyName| {
             let set =
                 dead.iter().find(|it| (&it.namespace, &it.name) == (&name.namespace, &name.local));
             let (local, is_ours) = (&name.local, name.namespace == DAV);
@@ -205,7 +210,7 @@ impl Describer {
             set.and_then(|it| it.xml.clone()).or_else(live)
         };
         let (mut found, mut missing) = (String::new(), String::new());
-        if let Wanted::These(names) = &self.wanted {
+        if let PropertySelection::These(names) = &self.wanted {
             for name in names {
                 match value(name) {
                     Some(element) => found += &element,
@@ -216,11 +221,12 @@ impl Describer {
             let own = dead.iter().filter(|it| it.namespace != DAV || !is_computed(&it.name));
             let names =
                 LIVE.iter().map(|it| (DAV, *it)).chain(own.map(|it| (&*it.namespace, &*it.name)));
-            for name in names
-                .map(|(namespace, local)| Name { namespace: namespace.into(), local: local.into() })
-            {
+            for name in names.map(|(namespace, local)| PropertyName {
+                namespace: namespace.into(),
+                local: local.into(),
+            }) {
                 found.extend(value(&name).map(|it| {
-                    if matches!(self.wanted, Wanted::All) { it } else { name.element() }
+                    if matches!(self.wanted, PropertySelection::All) { it } else { name.element() }
                 }));
             }
         }
@@ -261,11 +267,13 @@ fn is_computed(name: &str) -> bool {
 }
 
 /// What a `propfind` or a `sync-collection` asks for.
-pub(super) fn wanted(root: Node<'_, '_>) -> Result<Wanted, Problem> {
+pub(super) fn wanted(root: Node<'_, '_>) -> Result<PropertySelection, Problem> {
     match ["prop", "allprop", "propname"].map(|it| xml::child(root, it).is_some()) {
-        [true, false, false] => Ok(Wanted::These(xml::properties(root).map(Name::of).collect())),
-        [false, true, false] => Ok(Wanted::All),
-        [false, false, true] => Ok(Wanted::Names),
+        [true, false, false] => {
+            Ok(PropertySelection::These(xml::properties(root).map(PropertyName::of).collect()))
+        }
+        [false, true, false] => Ok(PropertySelection::All),
+        [false, false, true] => Ok(PropertySelection::Names),
         _ => Err(BAD_REQUEST.because("The body needs one of `prop`, `allprop` and `propname`.")),
     }
 }
@@ -286,7 +294,7 @@ fn changes(root: Node<'_, '_>) -> Result<Vec<Property>, Problem> {
         .filter(|it| it.has_tag_name((DAV, "set")) || it.has_tag_name((DAV, "remove")))
     {
         for element in xml::properties(step) {
-            let Name { namespace, local: name } = Name::of(element);
+            let PropertyName { namespace, local: name } = PropertyName::of(element);
             let xml = step.has_tag_name((DAV, "set")).then(|| xml::standalone(element));
             changes.push(Property { namespace, name, xml });
         }

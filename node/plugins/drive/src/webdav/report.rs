@@ -6,8 +6,8 @@ use axum::response::Response;
 use drive::drive::api::{ChangeCursor, DriveChange, DriveError, LISTED_MAX, ListDriveChanges};
 use entity::{Problem, Refusal};
 
-use super::properties::{Wanted, wanted};
-use super::request::{BAD_REQUEST, Dav, href};
+use super::properties::{PropertySelection, wanted};
+use super::request::{BAD_REQUEST, DavRequest, href};
 use super::xml::{self, about, status};
 
 pub(super) const REPORTS: &str =
@@ -20,14 +20,14 @@ pub(super) fn sync_token(cursor: ChangeCursor) -> String {
     format!("{SCHEME}{cursor}")
 }
 
-struct Question {
-    wanted: Wanted,
+struct SyncCollectionRequest {
+    wanted: PropertySelection,
     token: String,
     is_deep: bool,
     limit: Option<u16>,
 }
 
-fn question(body: &[u8]) -> Result<Question, Problem> {
+fn question(body: &[u8]) -> Result<SyncCollectionRequest, Problem> {
     let document = xml::parse(body, "sync-collection")?;
     let root = document.root_element();
     let text = |parent, name| Some(xml::child(parent, name)?.text().unwrap_or_default().trim());
@@ -37,7 +37,7 @@ fn question(body: &[u8]) -> Result<Question, Problem> {
     else {
         return Err(BAD_REQUEST.because("`sync-level` is 1 or infinite, and `nresults` above 0."));
     };
-    Ok(Question {
+    Ok(SyncCollectionRequest {
         wanted: wanted(root)?,
         token: text(root, "sync-token").unwrap_or_default().to_owned(),
         is_deep: level != "1",
@@ -45,12 +45,12 @@ fn question(body: &[u8]) -> Result<Question, Problem> {
     })
 }
 
-impl Dav {
+impl DavRequest {
     pub(super) async fn report(self, body: Body) -> Result<Response, Problem> {
         let (body, folder, share) =
             (self.request.read(body).await?, self.entry()?, self.session.share);
         let refuse = |code, why: &str| Ok(xml::document(code, "error", &format!("<D:{why}/>")));
-        let Question { wanted, token, is_deep, limit } = question(&body)?;
+        let SyncCollectionRequest { wanted, token, is_deep, limit } = question(&body)?;
         if folder.file.is_some() {
             return refuse(StatusCode::FORBIDDEN, "supported-report");
         }

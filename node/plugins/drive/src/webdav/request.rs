@@ -15,9 +15,9 @@ use gateway::adapter::AdapterRequest;
 use gateway::problem::{NOT_FOUND, respond};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use crate::login::{Intent, Login};
-use crate::part::Stores;
-use crate::session::Session;
+use crate::login::{DriveAccess, DriveCredentials};
+use crate::part::DriveState;
+use crate::session::DriveSession;
 
 /// A header, address or body is malformed.
 pub(crate) const BAD_REQUEST: ProblemClass =
@@ -46,9 +46,9 @@ const ENCODED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
 
 /// A request that was let in, with what is at its path.
-pub(super) struct Dav {
+pub(super) struct DavRequest {
     pub(super) request: AdapterRequest,
-    pub(super) session: Arc<Session>,
+    pub(super) session: Arc<DriveSession>,
     pub(super) path: DrivePath,
     pub(super) found: Inspected,
     /// What its conditions have seen. A change checks it again in its transaction.
@@ -64,7 +64,7 @@ pub(crate) fn is_webdav(head: &Parts) -> bool {
 }
 
 pub(crate) async fn serve(
-    stores: Arc<Stores>,
+    stores: Arc<DriveState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -74,7 +74,7 @@ pub(crate) async fn serve(
         );
     }
     let trace = request.arrival.trace;
-    let served = async { Dav::enter(&stores, request).await?.dispatch(body).await }.await;
+    let served = async { DavRequest::enter(&stores, request).await?.dispatch(body).await }.await;
     Ok(served.unwrap_or_else(|mut problem| {
         if problem.class == DriveError::IntoItself.problem().class {
             problem.class.status = 403;
@@ -90,13 +90,13 @@ pub(crate) async fn serve(
     }))
 }
 
-impl Dav {
-    async fn enter(stores: &Stores, request: AdapterRequest) -> Result<Self, Problem> {
+impl DavRequest {
+    async fn enter(stores: &DriveState, request: AdapterRequest) -> Result<Self, Problem> {
         let method = request.head.method.as_str();
         let is_read = matches!(method, "GET" | "HEAD" | "PROPFIND" | "REPORT");
         let creates = matches!(method, "LOCK" | "MKCOL" | "PUT");
-        let intent = if is_read { Intent::Read } else { Intent::Write };
-        let login = Login::of_webdav(&request.head.headers, intent)?;
+        let intent = if is_read { DriveAccess::Read } else { DriveAccess::Write };
+        let login = DriveCredentials::of_webdav(&request.head.headers, intent)?;
         let pass = login.enter(&request, Access::Account, &stores.objects).await?;
         let (share, path) = address(request.head.uri.path()).map_err(|problem| {
             // A name that cannot be created does not exist. Finder asks for `Icon\r` in every folder.
@@ -106,7 +106,7 @@ impl Dav {
                 problem
             }
         })?;
-        let session = Session::open(stores, login, pass, share).await?;
+        let session = DriveSession::open(stores, login, pass, share).await?;
         let found = session.ask(&Inspect { share, path: path.clone() }).await?;
         if !is_read && found.role < Role::Editor {
             return Err(DriveError::Role.problem());

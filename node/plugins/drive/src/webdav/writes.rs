@@ -15,7 +15,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use gateway::problem::{UNSUPPORTED_MEDIA_TYPE, after_change};
 use media::uploads::ascii;
 
-use super::request::{Dav, METHOD, malformed};
+use super::request::{DavRequest, METHOD, malformed};
 use crate::content::check_whole;
 use crate::storing::incomplete;
 
@@ -25,7 +25,7 @@ const ELSEWHERE: ProblemClass = ProblemClass { status: 502, code: "drive_destina
 /// Files of a tree that are copied at once.
 const COPIES_AHEAD: usize = 32;
 
-impl Dav {
+impl DavRequest {
     /// Changes the path of the request, under its conditions.
     pub(super) async fn change(&self, change: Change) -> Result<Changed, Problem> {
         self.change_at(self.path.clone(), self.expected.clone(), change).await

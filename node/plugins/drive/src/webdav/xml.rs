@@ -24,12 +24,12 @@ const TYPE: [(header::HeaderName, &str); 1] =
 
 /// The name of a property.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Name {
+pub(super) struct PropertyName {
     pub(super) namespace: String,
     pub(super) local: String,
 }
 
-impl Name {
+impl PropertyName {
     pub(super) fn of(element: Node<'_, '_>) -> Self {
         let name = element.tag_name();
         Self {
@@ -90,8 +90,8 @@ pub(super) fn standalone(node: Node<'_, '_>) -> String {
         }
     };
     let attributes: String = node.attributes().enumerate().map(attribute).collect();
-    let (Name { namespace, local }, inner) =
-        (Name::of(node), node.children().map(standalone).collect::<String>());
+    let (PropertyName { namespace, local }, inner) =
+        (PropertyName::of(node), node.children().map(standalone).collect::<String>());
     format!("<{local} xmlns=\"{}\"{attributes}>{inner}</{local}>", escape(&namespace))
 }
 

@@ -25,7 +25,7 @@ use runtime::client::Client;
 use serde_json::Value;
 use tasks::Shared;
 
-use crate::leaf::Leaf;
+use crate::leaf::LeafCertificate;
 use crate::settings::Settings;
 
 /// How long an authority may take for a response.
@@ -44,7 +44,7 @@ pub(crate) type Failed = Box<dyn Error + Send + Sync>;
 
 /// The authority of the settings.
 #[derive(Clone)]
-pub(crate) struct Authority {
+pub(crate) struct AcmeAuthority {
     pub(crate) settings: Arc<Settings>,
     pub(crate) client: Client,
     web: WebClient,
@@ -52,7 +52,7 @@ pub(crate) struct Authority {
     retry_at: Arc<Shared<Option<Time>>>,
 }
 
-impl Authority {
+impl AcmeAuthority {
     pub(crate) fn new(settings: Settings, client: Client, web: WebClient) -> Self {
         Self { settings: Arc::new(settings), client, web, retry_at: Arc::default() }
     }
@@ -104,7 +104,10 @@ impl Authority {
     }
 
     /// When to renew a certificate, if the authority has renewal information (RFC 9773).
-    pub(crate) async fn suggested_renewal(&self, leaf: &Leaf) -> Result<Option<Time>, Failed> {
+    pub(crate) async fn suggested_renewal(
+        &self,
+        leaf: &LeafCertificate,
+    ) -> Result<Option<Time>, Failed> {
         let directory = self.get(&self.settings.directory).await?;
         let (Some(base), Some(id)) = (directory["renewalInfo"].as_str(), &leaf.id) else {
             return Ok(None);
@@ -173,7 +176,7 @@ impl Authority {
     }
 }
 
-impl HttpClient for Authority {
+impl HttpClient for AcmeAuthority {
     fn request(
         &self,
         request: Request<BodyWrapper<Bytes>>,

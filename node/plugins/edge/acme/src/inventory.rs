@@ -24,7 +24,7 @@ use tasks::Shared;
 use tokio::time::sleep;
 
 use crate::authority::{Failed, answered, read_details};
-use crate::leaf::Leaf;
+use crate::leaf::LeafCertificate;
 use crate::settings::Files;
 
 /// Poll interval for replaced files.
@@ -32,18 +32,18 @@ const RELOAD_PERIOD: Duration = Duration::from_secs(10);
 
 /// The certificates of a node.
 #[derive(Default)]
-pub(crate) struct Inventory {
+pub(crate) struct CertificateInventory {
     /// What the listener uses.
     pub(crate) served: HostCertificates,
     /// The tables `[[certificates]]`.
     pub(crate) files: Vec<Files>,
     /// `tls_cert_file`, which the listener serves itself.
     pub(crate) fallback: Option<Files>,
-    pub(crate) state: Shared<State>,
+    pub(crate) state: Shared<InventoryState>,
 }
 
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct InventoryState {
     /// The catalog as of its last change.
     pub(crate) hosts: Vec<HostKeys>,
     /// Counts the changes of the catalog and of `wanted`.
@@ -54,10 +54,10 @@ pub(crate) struct State {
     pub(crate) wanted: BTreeSet<String>,
     pub(crate) details: OrderDetails,
     /// The last valid contents of the files by their index, with the fallback last.
-    own: BTreeMap<usize, (Leaf, CertifiedKey)>,
+    own: BTreeMap<usize, (LeafCertificate, CertifiedKey)>,
 }
 
-impl Inventory {
+impl CertificateInventory {
     /// Applies each change of the catalog, until the node ends.
     pub(crate) async fn follow(self: Arc<Self>, client: Client) {
         let entity = address::<CertificateCatalogs>(&CatalogId::ONLY);
@@ -115,7 +115,7 @@ impl Inventory {
         Ok(if is_whole { Loaded::Whole } else { Loaded::Locked })
     }
 
-    fn publish(&self, state: &State) {
+    fn publish(&self, state: &InventoryState) {
         let mut all = Vec::new();
         for it in &state.hosts {
             for (purpose, chain) in
@@ -132,7 +132,7 @@ impl Inventory {
     }
 }
 
-impl State {
+impl InventoryState {
     /// Whether a certificate of the operator covers a host.
     pub(crate) fn has_own(&self, host: &str) -> bool {
         let wildcard = wildcard(host);
@@ -151,9 +151,10 @@ impl State {
     }
 
     /// The ordered certificates that are in use, by host.
-    pub(crate) fn issued(&self) -> BTreeMap<String, Leaf> {
-        let read =
-            |it: &HostKeys| Some((it.view.host.clone(), Leaf::of(&it.issued.as_ref()?.chain)?));
+    pub(crate) fn issued(&self) -> BTreeMap<String, LeafCertificate> {
+        let read = |it: &HostKeys| {
+            Some((it.view.host.clone(), LeafCertificate::of(&it.issued.as_ref()?.chain)?))
+        };
         self.used().filter_map(read).collect()
     }
 

@@ -10,7 +10,7 @@ use x509_parser::time::ASN1Time;
 
 /// The certificate of a host.
 #[derive(Clone)]
-pub(crate) struct Leaf {
+pub(crate) struct LeafCertificate {
     /// Its DNS names in lower case.
     pub(crate) names: Vec<String>,
     pub(crate) expires_at: Time,
@@ -21,7 +21,7 @@ pub(crate) struct Leaf {
     jitter: u8,
 }
 
-impl Leaf {
+impl LeafCertificate {
     /// Reads a chain in DER.
     pub(crate) fn of(chain: &[impl AsRef<[u8]>]) -> Option<Self> {
         let der = chain.first()?.as_ref();
@@ -71,13 +71,16 @@ mod tests {
             params.use_authority_key_identifier_extension = true;
             let made = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
             let day = |it: u8| format!("{year}-02-{it:02}T00:00:00Z").parse::<Time>().unwrap();
-            let leaf = Leaf::of(&[made.der()]).unwrap();
+            let leaf = LeafCertificate::of(&[made.der()]).unwrap();
             assert_eq!(leaf.expires_at, day(11));
             assert!((day(5)..day(6)).contains(&leaf.renewal_within(day(5), day(6))));
             assert_eq!(leaf.renewal_within(day(20), day(21)), day(10));
             assert_eq!(leaf.names, ["*.a.example"]);
             assert_eq!(leaf.id.unwrap().to_string(), "AQID.AIdlQyE");
-            assert!((0..made.der().len()).all(|cut| Leaf::of(&[&made.der()[..cut]]).is_none()));
+            assert!(
+                (0..made.der().len())
+                    .all(|cut| LeafCertificate::of(&[&made.der()[..cut]]).is_none())
+            );
         }
     }
 }

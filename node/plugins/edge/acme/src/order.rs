@@ -18,9 +18,9 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use tokio::time::sleep;
 
-use crate::authority::{Authority, Failed, answered, read_details};
+use crate::authority::{AcmeAuthority, Failed, answered, read_details};
 use crate::dns_hook;
-use crate::leaf::Leaf;
+use crate::leaf::LeafCertificate;
 
 /// Within this time all nodes have a change.
 const SPREAD: Duration = Duration::from_secs(2);
@@ -32,25 +32,25 @@ const ANSWER_BYTES_MAX: usize = 500;
 const POLLING: RetryPolicy = RetryPolicy::new().timeout(Duration::from_mins(2));
 
 /// State shared by all certificate orders.
-pub(crate) struct Orders {
-    pub(crate) authority: Authority,
+pub(crate) struct OrderWorker {
+    pub(crate) authority: AcmeAuthority,
     /// The challenges that this node can meet, the most promising first.
     pub(crate) challenges: Vec<ChallengeType>,
 }
 
 /// One order.
-struct Attempt {
-    authority: Authority,
+struct AcmeOrderAttempt {
+    authority: AcmeAuthority,
     host: String,
     /// The value of a TXT record that has to be removed.
     record: Option<String>,
 }
 
-impl Orders {
+impl OrderWorker {
     /// An order that fails is reported, and the catalog decides when the next one begins.
     pub(crate) async fn run(self: Arc<Self>, job: Job) -> Result<(), Failure> {
         let host: String = job.read()?;
-        let Authority { client, settings, .. } = &self.authority;
+        let AcmeAuthority { client, settings, .. } = &self.authority;
         let all = answered(ask(client, &CatalogId::ONLY, &ReadCertificateKeys {}).await);
         let mut hosts = all.map_err(Failure::retry)?.hosts.into_iter();
         // An earlier attempt may have ended it.
@@ -59,8 +59,11 @@ impl Orders {
             return Ok(());
         };
 
-        let mut attempt =
-            Attempt { authority: self.authority.session(), host: host.clone(), record: None };
+        let mut attempt = AcmeOrderAttempt {
+            authority: self.authority.session(),
+            host: host.clone(),
+            record: None,
+        };
         let outcome = Box::pin(attempt.order(keys, self.challenges.clone())).await;
         if let Some(value) = &attempt.record
             && let Err(error) = dns_hook::run(&settings.dns_hook, "cleanup", &host, value).await
@@ -73,7 +76,7 @@ impl Orders {
     }
 }
 
-impl Attempt {
+impl AcmeOrderAttempt {
     async fn order(
         &mut self,
         keys: HostKeys,
@@ -86,7 +89,7 @@ impl Attempt {
         if !self.authority.settings.has_authority(&self.host, &details) {
             return Err("this node has no `directory` in the section [acme]".into());
         }
-        let replaced = keys.issued.and_then(|it| Leaf::of(&it.chain)?.id);
+        let replaced = keys.issued.and_then(|it| LeafCertificate::of(&it.chain)?.id);
         let mut order = self.authority.new_order(&self.host, replaced).await?;
         let mut authorizations = order.authorizations();
         while let Some(mut authorization) = authorizations.next().await.transpose()? {
@@ -149,7 +152,7 @@ impl Attempt {
         progress: OrderProgress,
         http_answer: Option<String>,
     ) -> Result<(), Failed> {
-        let Authority { client, settings, .. } = &self.authority;
+        let AcmeAuthority { client, settings, .. } = &self.authority;
         let report = ReportOrder { host: self.host.clone(), progress };
         let (directory, retry_at) = (settings.directory.clone(), self.authority.retry_at());
         let attempt = OrderAttempt { directory, http_answer, retry_at };
@@ -166,7 +169,7 @@ async fn reason(order: &mut Order) -> Option<Failed> {
 }
 
 fn certified(chain: Vec<Vec<u8>>, key: &KeyPair) -> Result<CertifiedChain, Failed> {
-    let expires_at = Leaf::of(&chain).ok_or("the certificate is malformed")?.expires_at;
+    let expires_at = LeafCertificate::of(&chain).ok_or("the certificate is malformed")?.expires_at;
     Ok(CertifiedChain { chain, key: key.serialize_der(), expires_at })
 }
 

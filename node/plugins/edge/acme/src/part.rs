@@ -13,11 +13,11 @@ use gateway::problem::NOT_FOUND;
 use instant_acme::ChallengeType;
 use outbound::Egress;
 
-use crate::authority::Authority;
-use crate::inventory::Inventory;
-use crate::order::Orders;
+use crate::authority::AcmeAuthority;
+use crate::inventory::CertificateInventory;
+use crate::order::OrderWorker;
 use crate::settings::{ACME, CERTIFICATES, Files, Settings};
-use crate::upkeep::Upkeep;
+use crate::upkeep::RenewalScheduler;
 
 /// The name of the supervised tasks.
 const TASKS: &str = "certificates";
@@ -51,10 +51,10 @@ impl Part for Acme {
 
         let client = node.gateway.client.clone();
         let authority =
-            Authority::new(settings, client.clone(), node.need::<Egress>().client(None));
-        let orders = Arc::new(Orders { authority: authority.clone(), challenges });
+            AcmeAuthority::new(settings, client.clone(), node.need::<Egress>().client(None));
+        let orders = Arc::new(OrderWorker { authority: authority.clone(), challenges });
         node.workers.push(Worker::new(orders_queue(), move |job, _| Arc::clone(&orders).run(job)));
-        let upkeep = Arc::new(Upkeep { authority, inventory });
+        let upkeep = Arc::new(RenewalScheduler { authority, inventory });
         if let Some(wanted) = node.find::<HttpsHosts>() {
             let upkeep = Arc::clone(&upkeep);
             client
@@ -78,16 +78,19 @@ fn open_plain_port(node: &mut Mount<'_>, settings: &Settings) -> Result<bool, Op
     Ok(opened.inspect_err(|error| tracing::warn!(%error, "no redirects to HTTPS")).is_ok())
 }
 
-fn open_inventory(node: &mut Mount<'_>, files: Vec<Files>) -> Arc<Inventory> {
+fn open_inventory(node: &mut Mount<'_>, files: Vec<Files>) -> Arc<CertificateInventory> {
     let (cert_file, key_file) =
         (node.config.tls_cert_file.clone(), node.config.tls_key_file.clone());
     let fallback = (!cert_file.as_os_str().is_empty()).then_some(Files { cert_file, key_file });
-    let inventory = Arc::new(Inventory { files, fallback, ..Inventory::default() });
+    let inventory =
+        Arc::new(CertificateInventory { files, fallback, ..CertificateInventory::default() });
     inventory.load_files();
     node.provide(inventory.served.clone());
     node.claim_hosts(
         "acme_challenge",
-        |inventory: &Inventory, _, request| inventory.http_answer(request.uri().path()).is_some(),
+        |inventory: &CertificateInventory, _, request| {
+            inventory.http_answer(request.uri().path()).is_some()
+        },
         &inventory,
         |inventory, request, _| {
             let answer = inventory.http_answer(request.head.uri.path());

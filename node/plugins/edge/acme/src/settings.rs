@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::authority::Failed;
-use crate::leaf::Leaf;
+use crate::leaf::LeafCertificate;
 
 pub(crate) const ACME: Section = Section::table("acme");
 
@@ -123,10 +123,10 @@ impl Files {
         Ok(all)
     }
 
-    pub(crate) fn load(&self) -> Result<(Leaf, CertifiedKey), Failed> {
+    pub(crate) fn load(&self) -> Result<(LeafCertificate, CertifiedKey), Failed> {
         let chain = CertificateDer::pem_file_iter(&self.cert_file).and_then(Iterator::collect);
         let chain: Vec<CertificateDer<'static>> = chain.map_err(|it| format!("cert_file: {it}"))?;
-        let leaf = Leaf::of(&chain).ok_or("cert_file: no valid certificate in it")?;
+        let leaf = LeafCertificate::of(&chain).ok_or("cert_file: no valid certificate in it")?;
         let key =
             PrivateKeyDer::from_pem_file(&self.key_file).map_err(|it| format!("key_file: {it}"))?;
         Ok((leaf, CertifiedKey::from_der(chain, key, &default_provider())?))

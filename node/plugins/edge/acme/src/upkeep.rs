@@ -14,9 +14,9 @@ use gateway::certificates::{HttpsHosts, wildcard};
 use runtime::calls::{ask, call};
 use tokio::time::sleep;
 
-use crate::authority::{Authority, Failed, answered};
-use crate::inventory::{Inventory, State};
-use crate::leaf::Leaf;
+use crate::authority::{AcmeAuthority, Failed, answered};
+use crate::inventory::{CertificateInventory, InventoryState};
+use crate::leaf::LeafCertificate;
 
 /// Poll interval for the routes and certificates in the memory of this node.
 const POLL_PERIOD: Duration = Duration::from_secs(1);
@@ -37,12 +37,12 @@ const RETRY: Duration = Duration::from_mins(30);
 const SKEW_MAX: Duration = Duration::from_hours(1);
 
 /// State shared by the background tasks.
-pub(crate) struct Upkeep {
-    pub(crate) authority: Authority,
-    pub(crate) inventory: Arc<Inventory>,
+pub(crate) struct RenewalScheduler {
+    pub(crate) authority: AcmeAuthority,
+    pub(crate) inventory: Arc<CertificateInventory>,
 }
 
-impl Upkeep {
+impl RenewalScheduler {
     /// Orders and renews the certificates of routes, until the node ends.
     pub(crate) async fn order_for_routes(self: Arc<Self>, wanted: HttpsHosts) {
         let mut done = None;
@@ -90,10 +90,10 @@ impl Upkeep {
 
     /// Applies directory and contact, and then follows the renewal information until the node ends.
     pub(crate) async fn follow_authority(self: Arc<Self>) {
-        let Authority { client, settings, .. } = &self.authority;
+        let AcmeAuthority { client, settings, .. } = &self.authority;
         // Only once for each start: nodes whose settings differ must not replace each other's certificates for ever.
         let adopt = AdoptAcmeDirectory { directory: settings.directory.clone() };
-        let is_needed = |state: &mut State| {
+        let is_needed = |state: &mut InventoryState| {
             state.hosts.iter().any(|it| settings.has_authority(&it.view.host, &state.details))
         };
         while !self.inventory.state.with(is_needed)
@@ -103,7 +103,7 @@ impl Upkeep {
         }
         // The times are kept by host, so an authority that calls every certificate due causes one order in each interval.
         let (mut checks, mut contact_at) = (BTreeMap::<String, Time>::new(), Time(0));
-        let (mut revision, mut issued) = (0, BTreeMap::<String, Leaf>::new());
+        let (mut revision, mut issued) = (0, BTreeMap::<String, LeafCertificate>::new());
         loop {
             if contact_at <= client.now() {
                 contact_at = Time::MAX;
@@ -131,7 +131,7 @@ impl Upkeep {
     }
 
     /// Moves a renewal to the suggested time, and yields the pause before the next check.
-    async fn check_renewal(&self, host: &str, leaf: &Leaf) -> Duration {
+    async fn check_renewal(&self, host: &str, leaf: &LeafCertificate) -> Duration {
         let (authority, client) = (self.authority.session(), &self.authority.client);
         let check = async {
             let Some(renews_at) = authority.suggested_renewal(leaf).await? else { return Ok(()) };
@@ -152,7 +152,7 @@ impl Upkeep {
 }
 
 /// Whether the certificate of a route is missing, due by `soon`, or so old that it has no owner.
-fn needs_order(host: &str, known: &[CertificateView], state: &State, soon: Time) -> bool {
+fn needs_order(host: &str, known: &[CertificateView], state: &InventoryState, soon: Time) -> bool {
     let find = |host: &str| known.iter().find(|it| it.host == host);
     if let Some(view) = find(host) {
         return !state.details.owners.contains_key(host)

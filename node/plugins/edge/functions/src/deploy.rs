@@ -10,13 +10,13 @@ use edge::upstreams::api::CatalogId;
 use entity::{Method, Permission, Problem, Refusal};
 use gateway::action::Action;
 use gateway::part::Mount;
-use isolate::Failure;
+use isolate::ScriptFailure;
 use runtime::calls::ask;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio::time::timeout;
 
-use crate::runner::{Runner, pool};
+use crate::runner::{FunctionRunner, pool};
 
 /// The share of the request timeout that loading may take, so that an endless loop is refused whatever `cpu_ms` allows.
 const LOAD_PERCENT_MAX: u32 = 80;
@@ -34,7 +34,7 @@ struct DeployFunction {
     is_staged: bool,
 }
 
-pub(crate) fn add_route(node: &mut Mount<'_>, runner: &Arc<Runner>) {
+pub(crate) fn add_route(node: &mut Mount<'_>, runner: &Arc<FunctionRunner>) {
     let action = Action {
         name: "DeployFunction",
         method: Method::Post,
@@ -49,7 +49,7 @@ pub(crate) fn add_route(node: &mut Mount<'_>, runner: &Arc<Runner>) {
 }
 
 async fn add_version(
-    runner: Arc<Runner>,
+    runner: Arc<FunctionRunner>,
     name: String,
     DeployFunction { source, settings, is_staged }: DeployFunction,
 ) -> Result<FunctionView, Problem> {
@@ -63,12 +63,12 @@ async fn add_version(
     {
         return Err(REFUSED.because(format!("There is no event {event}.")));
     }
-    let refused = |why: Failure| {
+    let refused = |why: ScriptFailure| {
         REFUSED.because(format!("The code does not load: {}.", why.to_string().trim_end()))
     };
     let load_max = gateway.request_timeout / 100 * LOAD_PERCENT_MAX;
     let loaded = timeout(load_max, pool(source.clone(), &settings, &[]).check()).await;
-    let handlers = loaded.unwrap_or(Err(Failure::Timeout)).map_err(refused)?;
+    let handlers = loaded.unwrap_or(Err(ScriptFailure::Timeout)).map_err(refused)?;
     if !(handlers.fetch || handlers.queue || handlers.scheduled) {
         return Err(REFUSED.because("The default export has none of fetch, queue and scheduled."));
     }

@@ -10,25 +10,29 @@ use futures::FutureExt;
 use isolate::{Host, HostCall, HostReply};
 
 use crate::messages::{from_web, to_web};
-use crate::namespace::Namespace;
-use crate::runner::Runner;
+use crate::namespace::KvNamespace;
+use crate::runner::FunctionRunner;
 
 /// The node, as one version sees it.
-struct Bound {
-    runner: Arc<Runner>,
+struct FunctionHost {
+    runner: Arc<FunctionRunner>,
     function: String,
     settings: FunctionSettings,
 }
 
 type Answer = Result<HostReply, String>;
 
-pub(crate) fn host(runner: &Arc<Runner>, function: &str, settings: &FunctionSettings) -> Host {
+pub(crate) fn host(
+    runner: &Arc<FunctionRunner>,
+    function: &str,
+    settings: &FunctionSettings,
+) -> Host {
     let (runner, function) = (Arc::clone(runner), function.to_owned());
-    let bound = Arc::new(Bound { runner, function, settings: settings.clone() });
+    let bound = Arc::new(FunctionHost { runner, function, settings: settings.clone() });
     Arc::new(move |call| Arc::clone(&bound).answer(call).boxed())
 }
 
-impl Bound {
+impl FunctionHost {
     async fn answer(self: Arc<Self>, call: HostCall) -> Answer {
         match call {
             HostCall::Fetch(request) => return self.fetch(request).await,
@@ -81,11 +85,11 @@ impl Bound {
         sent.map(drop).map_err(|it| it.detail)
     }
 
-    fn store(&self, binding: &str) -> Result<Namespace<'_>, String> {
+    fn store(&self, binding: &str) -> Result<KvNamespace<'_>, String> {
         match self.target(binding) {
             Some(BindingTarget::Store(name)) => {
                 let store = name.parse().or(Err(format!("there is no store {name}")))?;
-                Ok(Namespace { runner: &self.runner, store })
+                Ok(KvNamespace { runner: &self.runner, store })
             }
             _ => Err(format!("{binding} is no store")),
         }

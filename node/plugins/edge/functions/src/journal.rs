@@ -16,13 +16,13 @@ use futures::future::join;
 use gateway::action::{Action, Nothing};
 use gateway::metrics::Metrics;
 use gateway::part::Mount;
-use isolate::{Call, Failure, LogLine};
+use isolate::{Call, LogLine, ScriptFailure};
 use prometheus::{HistogramOpts, HistogramVec};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tasks::Shared;
 
-use crate::runner::Runner;
+use crate::runner::FunctionRunner;
 
 /// Calls of a function that a node keeps, and that a list has.
 const CALLS_MAX: usize = 50;
@@ -40,7 +40,7 @@ const SERVICE: &str = "functions.calls";
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// The calls of a node.
-pub(crate) struct Journal {
+pub(crate) struct CallJournal {
     latest: Shared<BTreeMap<String, VecDeque<FunctionCall>>>,
     seconds: HistogramVec,
 }
@@ -63,12 +63,12 @@ pub(crate) struct FunctionCall {
     /// The start of its output, each line with its level.
     log: Vec<String>,
     #[serde(skip)]
-    input: Input,
+    input: CallInputKind,
 }
 
 /// Which data of users a call has got.
 #[derive(Clone, Default)]
-enum Input {
+enum CallInputKind {
     /// It ran on a schedule, or for a request without an account.
     #[default]
     Impersonal,
@@ -78,7 +78,7 @@ enum Input {
     Unknown,
 }
 
-impl Input {
+impl CallInputKind {
     fn of(call: &Call) -> Self {
         match call {
             Call::Scheduled { .. } => Self::Impersonal,
@@ -115,7 +115,7 @@ struct FunctionCalls {
     silent_nodes: u32,
 }
 
-impl Journal {
+impl CallJournal {
     pub(crate) fn new(metrics: &Metrics) -> Self {
         let opts = HistogramOpts::new("roost_function_seconds", "Calls of functions by outcome.");
         let seconds = HistogramVec::new(opts, &["function", "outcome"]).expect("sound names");
@@ -132,7 +132,7 @@ impl Journal {
             Call::Queue { queue, .. } => format!("queue {queue}"),
         };
         trigger.truncate(trigger.floor_char_boundary(TRIGGER_BYTES_MAX));
-        let (log, input) = (Vec::new(), Input::of(call));
+        let (log, input) = (Vec::new(), CallInputKind::of(call));
         FunctionCall {
             created_at,
             version,
@@ -150,11 +150,11 @@ impl Journal {
         function: &str,
         mut call: FunctionCall,
         took: Duration,
-        result: &Result<(), Failure>,
+        result: &Result<(), ScriptFailure>,
         lines: Vec<LogLine>,
     ) {
         let (trigger, mut room) = (&call.trigger, KEPT_BYTES_MAX);
-        let is_logged = matches!(call.input, Input::Impersonal);
+        let is_logged = matches!(call.input, CallInputKind::Impersonal);
         for LogLine { level, text } in lines {
             if is_logged {
                 tracing::info!(function, trigger, level, text, "function output");
@@ -167,10 +167,15 @@ impl Journal {
         }
         let outcome = match result {
             Ok(()) => "ok",
-            Err(Failure::Exception(_)) => "exception",
-            Err(Failure::Cpu | Failure::Memory | Failure::Streams | Failure::Timeout) => "limit",
-            Err(Failure::Busy) => "busy",
-            Err(Failure::Crashed(_)) => "crash",
+            Err(ScriptFailure::Exception(_)) => "exception",
+            Err(
+                ScriptFailure::Cpu
+                | ScriptFailure::Memory
+                | ScriptFailure::Streams
+                | ScriptFailure::Timeout,
+            ) => "limit",
+            Err(ScriptFailure::Busy) => "busy",
+            Err(ScriptFailure::Crashed(_)) => "crash",
         };
         call.error = result.as_ref().err().map(ToString::to_string);
         match &call.error {
@@ -214,7 +219,7 @@ impl Journal {
 }
 
 /// Adds the route with the calls of all nodes.
-pub(crate) fn show(node: &mut Mount<'_>, runner: &Arc<Runner>) {
+pub(crate) fn show(node: &mut Mount<'_>, runner: &Arc<FunctionRunner>) {
     let action = Action {
         name: "ListFunctionCalls",
         method: Method::Get,
@@ -239,7 +244,7 @@ pub(crate) fn show(node: &mut Mount<'_>, runner: &Arc<Runner>) {
     });
 }
 
-async fn gather(runner: Arc<Runner>, name: String) -> Result<FunctionCalls, Problem> {
+async fn gather(runner: Arc<FunctionRunner>, name: String) -> Result<FunctionCalls, Problem> {
     let (client, name) = (&runner.gateway.client, Bytes::from(name));
     let mut all = FunctionCalls { calls: Vec::new(), silent_nodes: 0 };
     for answer in

@@ -18,7 +18,7 @@ use stores::stores::api::{
 use stores::stores::http::reads::{GetKey, ListEntries};
 use stores::stores::http::writes::{DeleteEntry, PutKey};
 
-use crate::runner::Runner;
+use crate::runner::FunctionRunner;
 
 /// What the line with the metadata begins with. It is not UTF-8, and its digits are random, so no older value and none of
 /// another client begins like it.
@@ -30,12 +30,12 @@ const LINE_BYTES_MAX: usize = MARK.len() + METADATA_BYTES_MAX + 1;
 /// Chunks that are written or read at once.
 const CHUNKS_AT_ONCE: usize = 4;
 
-pub(crate) struct Namespace<'a> {
-    pub(crate) runner: &'a Runner,
+pub(crate) struct KvNamespace<'a> {
+    pub(crate) runner: &'a FunctionRunner,
     pub(crate) store: StoreName,
 }
 
-impl Namespace<'_> {
+impl KvNamespace<'_> {
     pub(crate) async fn get(&self, key: String) -> Result<HostReply, String> {
         let get = GetKey { store: self.store.clone(), key, api_key: None };
         let stored = match self.runner.operate(|cx| get.run(cx)).await {

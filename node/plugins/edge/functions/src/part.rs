@@ -8,10 +8,10 @@ use edge::functions::api::calls_queue;
 use futures::FutureExt;
 use gateway::job_runner::Worker;
 use gateway::part::{Mount, OpenError, Part};
-use outbound::{Egress, Functions, Guard};
+use outbound::{Egress, EgressGuard, FunctionInvoker};
 use serde::Deserialize;
 
-use crate::runner::Runner;
+use crate::runner::FunctionRunner;
 use crate::{deploy, events, journal};
 
 const SECTION: Section = Section::table("functions");
@@ -19,9 +19,9 @@ const SECTION: Section = Section::table("functions");
 /// Longest job: the longest wait for a process, and the longest call.
 const JOB_MAX: Duration = Duration::from_mins(31);
 
-/// Runs functions. It fills the [`Functions`] of the reverse proxy.
+/// Runs functions. It fills the [`FunctionInvoker`] of the reverse proxy.
 #[derive(Debug)]
-pub struct FunctionsPart(Guard);
+pub struct FunctionsPart(EgressGuard);
 
 /// The section; `config/roost.toml` explains it.
 #[derive(Default, Deserialize)]
@@ -34,18 +34,20 @@ impl Part for FunctionsPart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let guard = Guard::new(&SECTION.read::<Settings>(config)?.allowed_networks);
+        let guard = EgressGuard::new(&SECTION.read::<Settings>(config)?.allowed_networks);
         guard.map(Self).map_err(|why| SECTION.refuse(format_args!("allowed_networks: {why}")))
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        let runner =
-            Runner::new(&node.gateway, node.need::<Egress>().streaming_client(Some(self.0)));
+        let runner = FunctionRunner::new(
+            &node.gateway,
+            node.need::<Egress>().streaming_client(Some(self.0)),
+        );
         deploy::add_route(node, &runner);
         journal::show(node, &runner);
 
         let (for_requests, for_jobs) = (Arc::clone(&runner), Arc::clone(&runner));
-        node.need::<Functions>().0.get_or_init(|| {
+        node.need::<FunctionInvoker>().0.get_or_init(|| {
             Box::new(move |name, it| Arc::clone(&for_requests).fetch(name.to_owned(), it).boxed())
         });
         let mut worker =

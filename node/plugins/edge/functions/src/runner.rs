@@ -13,9 +13,9 @@ use edge::upstreams::api::CatalogId;
 use entity::sealing::{LOCKED, is_sealed};
 use entity::{Caller, Operating, Problem, ProblemClass, Refusal, Stop};
 use gateway::Gateway;
-use gateway::driver::Drive;
+use gateway::driver::RequestScope;
 use gateway::job_runner::Job;
-use isolate::{Binding, Call, Failure, Host, Pool, Script};
+use isolate::{Binding, Call, Host, IsolatePool, Script, ScriptFailure};
 use outbound::WebClient;
 use proxy::http_cache::Body;
 use runtime::calls::ask_recent;
@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::events::read_call;
 use crate::host::host;
-use crate::journal::Journal;
+use crate::journal::CallJournal;
 use crate::messages::{Outgoing, from_function, to_function};
 
 /// The program of this process, also after an upgrade has replaced its file.
@@ -40,27 +40,27 @@ const MISSING: ProblemClass = ProblemClass { status: 502, code: "function_unknow
 const BUSY: ProblemClass = ProblemClass { status: 503, code: "function_busy" };
 
 /// The functions of a node.
-pub(crate) struct Runner {
+pub(crate) struct FunctionRunner {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) web: WebClient<Outgoing>,
-    pub(crate) journal: Journal,
+    pub(crate) journal: CallJournal,
     /// By name and version, with the time of the last call.
     loaded: Shared<BTreeMap<(String, u32), Cached>>,
 }
 
-type Cached = (Arc<Loaded>, Instant);
+type Cached = (Arc<LoadedVersion>, Instant);
 
 /// A version with its processes.
-struct Loaded {
+struct LoadedVersion {
     name: String,
     function: LoadedFunction,
-    pool: Pool,
+    pool: IsolatePool,
     host: Host,
 }
 
-impl Runner {
+impl FunctionRunner {
     pub(crate) fn new(gateway: &Arc<Gateway>, web: WebClient<Outgoing>) -> Arc<Self> {
-        let journal = Journal::new(&gateway.metrics);
+        let journal = CallJournal::new(&gateway.metrics);
         Arc::new(Self { gateway: Arc::clone(gateway), web, journal, loaded: Shared::default() })
     }
 
@@ -94,11 +94,14 @@ impl Runner {
             || FAILED.because("The function has failed; it may have had some of its effects.");
         match receiver.await.map_err(|_ended| failed())? {
             Ok(response) => from_function(response, is_head).map_err(|why| FAILED.because(why)),
-            Err(Failure::Busy) => Err(BUSY.because("The function is busy. Try again later.")),
-            Err(Failure::Exception(_) | Failure::Crashed(_)) => Err(failed()),
-            Err(limit @ (Failure::Cpu | Failure::Memory | Failure::Streams | Failure::Timeout)) => {
-                Err(LIMIT.because(format!("The call was ended: {limit}.")))
-            }
+            Err(ScriptFailure::Busy) => Err(BUSY.because("The function is busy. Try again later.")),
+            Err(ScriptFailure::Exception(_) | ScriptFailure::Crashed(_)) => Err(failed()),
+            Err(
+                limit @ (ScriptFailure::Cpu
+                | ScriptFailure::Memory
+                | ScriptFailure::Streams
+                | ScriptFailure::Timeout),
+            ) => Err(LIMIT.because(format!("The call was ended: {limit}."))),
         }
     }
 
@@ -132,7 +135,7 @@ impl Runner {
     ) -> Result<T, Problem> {
         let deadline = Instant::now() + self.gateway.request_timeout;
         let (caller, trace) = (Caller::Operator, Trace::default());
-        let drive = Drive { caller, key: None, deadline, trace, is_counted: true };
+        let drive = RequestScope { caller, key: None, deadline, trace, is_counted: true };
         self.gateway.driver.run(&drive, operation).await
     }
 
@@ -151,12 +154,12 @@ impl Runner {
 
     async fn call(
         &self,
-        loaded: &Loaded,
+        loaded: &LoadedVersion,
         call: Call,
         respond: impl FnOnce(isolate::Response) + Send,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ScriptFailure> {
         let (version, began) = (loaded.function.version.version, Instant::now());
-        let mut record = Journal::begin(version, &call, self.gateway.client.now());
+        let mut record = CallJournal::begin(version, &call, self.gateway.client.now());
         let respond = |response: isolate::Response| {
             record.status = Some(response.status);
             respond(response);
@@ -171,7 +174,7 @@ impl Runner {
         self: &Arc<Self>,
         name: &str,
         version: Option<u32>,
-    ) -> Result<Option<Arc<Loaded>>, Problem> {
+    ) -> Result<Option<Arc<LoadedVersion>>, Problem> {
         let asked = [(CatalogId::ONLY, LoadFunction { name: name.to_owned(), version })];
         let answers = ask_recent(&self.gateway.client, asked).await.map_err(|it| it.problem())?;
         let Some(Ok(function)) = answers.into_iter().next() else { return Ok(None) };
@@ -200,7 +203,8 @@ impl Runner {
                 let settings = &function.version.settings;
                 let (pool, host) =
                     (pool(source, settings, &function.secrets), host(self, name, settings));
-                let loaded = Arc::new(Loaded { name: name.to_owned(), function, pool, host });
+                let loaded =
+                    Arc::new(LoadedVersion { name: name.to_owned(), function, pool, host });
                 all.insert(key.clone(), (Arc::clone(&loaded), Instant::now()));
                 loaded
             })
@@ -213,7 +217,7 @@ pub(crate) fn pool(
     source: String,
     settings: &FunctionSettings,
     secrets: &[(String, String)],
-) -> Pool {
+) -> IsolatePool {
     let bind = |FunctionBinding { name, to }: &FunctionBinding| {
         let binding = match to {
             BindingTarget::Text(text) => Binding::Text(text.clone()),
@@ -232,5 +236,5 @@ pub(crate) fn pool(
         wall_max: Duration::from_secs(settings.timeout_seconds.into()),
         processes_max: settings.concurrency as usize,
     };
-    Pool::new(PROGRAM.into(), script)
+    IsolatePool::new(PROGRAM.into(), script)
 }

@@ -23,8 +23,8 @@ mod wire;
 mod worker;
 
 pub use api::{
-    Binding, Body, Call, Chunks, Failure, Handlers, Host, HostCall, HostReply, ListedKey, LogLine,
-    Request, Response, Script,
+    Binding, Body, Call, Chunks, Handlers, Host, HostCall, HostReply, ListedKey, LogLine, Request,
+    Response, Script, ScriptFailure,
 };
 pub use limits::{
     BACKGROUND_CALLS_PER_PLACE, BODY_BYTES_MAX, CHUNK_BYTES_MAX, HEAD_BYTES_MAX,
@@ -32,5 +32,5 @@ pub use limits::{
     LOG_BYTES_MAX, LOG_LINES_MAX, METADATA_BYTES_MAX, OPEN_BODIES_MAX, TEXT_BYTES_MAX,
     WAITING_CALLS_MAX,
 };
-pub use pool::Pool;
+pub use pool::IsolatePool;
 pub use worker::{WORKER_ARGUMENT, serve};

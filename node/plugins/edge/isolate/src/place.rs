@@ -19,14 +19,14 @@ use crate::api::Chunks;
 const BACKGROUND_DELAY: Duration = Duration::from_millis(10);
 
 /// What a call has exchanged with its client.
-pub(crate) struct Progress {
+pub(crate) struct CallProgress {
     moved_at: Shared<Instant>,
     /// Whether the client waits for the next chunk of the response.
     is_awaited: AtomicBool,
     may_leave: Notify,
 }
 
-impl Progress {
+impl CallProgress {
     pub(crate) fn new() -> Arc<Self> {
         let moved_at = Shared::new(Instant::now());
         Arc::new(Self { moved_at, is_awaited: AtomicBool::new(false), may_leave: Notify::new() })
@@ -47,7 +47,7 @@ impl Progress {
         let delivered = stream::poll_fn(move |cx| {
             let polled = chunks.poll_next_unpin(cx);
             if polled.is_pending() {
-                pause.get_or_insert_with(|| Pause::begin(&progress));
+                pause.get_or_insert_with(|| DeadlinePause::begin(&progress));
             } else if pause.take().is_none() {
                 progress.moved();
             }
@@ -87,16 +87,16 @@ impl Progress {
 }
 
 /// The wait of a client for a chunk. The deadline begins anew when the chunk comes or the client leaves.
-struct Pause(Arc<Progress>);
+struct DeadlinePause(Arc<CallProgress>);
 
-impl Pause {
-    fn begin(progress: &Arc<Progress>) -> Self {
+impl DeadlinePause {
+    fn begin(progress: &Arc<CallProgress>) -> Self {
         progress.is_awaited.store(true, Ordering::Release);
         Self(Arc::clone(progress))
     }
 }
 
-impl Drop for Pause {
+impl Drop for DeadlinePause {
     fn drop(&mut self) {
         self.0.moved();
         self.0.is_awaited.store(false, Ordering::Release);

@@ -8,15 +8,15 @@ use tasks::Shared;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout};
 
-use crate::api::{Body, Call, Failure, Handlers, Host, LogLine, Response, Script};
+use crate::api::{Body, Call, Handlers, Host, LogLine, Response, Script, ScriptFailure};
 use crate::limits::{BACKGROUND_CALLS_PER_PLACE, WAITING_CALLS_MAX};
-use crate::place::Progress;
-use crate::process::{Log, Process};
-use crate::streams::Streams;
+use crate::place::CallProgress;
+use crate::process::{CallLog, IsolateProcess};
+use crate::streams::CallStreams;
 use crate::wire::Content;
 
 /// The processes of one script, each running one call at a time. They start on demand, and die with the pool.
-pub struct Pool {
+pub struct IsolatePool {
     program: PathBuf,
     script: Script,
     /// One permit for each call that may run.
@@ -28,10 +28,10 @@ pub struct Pool {
     /// One permit for each call that may wait.
     waiting: Semaphore,
     /// Processes with the end of their last call, latest last. That one is reused first, so the others age.
-    idle: Shared<Vec<(Process, Instant)>>,
+    idle: Shared<Vec<(IsolateProcess, Instant)>>,
 }
 
-impl Pool {
+impl IsolatePool {
     /// Makes a pool without processes. `program` must call [`serve`](crate::serve).
     pub fn new(program: PathBuf, script: Script) -> Self {
         let running = Semaphore::new(script.processes_max.min(Semaphore::MAX_PERMITS));
@@ -47,11 +47,11 @@ impl Pool {
     /// # Errors
     ///
     /// On a syntax error, an exception or an exceeded limit at the top level, or a missing default export.
-    pub async fn check(&self) -> Result<Handlers, Failure> {
+    pub async fn check(&self) -> Result<Handlers, ScriptFailure> {
         let _permit = self.admit(0).await?;
-        let mut log = Log::default();
+        let mut log = CallLog::default();
         let loading = timeout(self.script.wall_max, self.take(&mut log));
-        let process = loading.await.or(Err(Failure::Timeout))??;
+        let process = loading.await.or(Err(ScriptFailure::Timeout))??;
         let handlers = process.handlers;
         self.release(process);
         Ok(handlers)
@@ -66,33 +66,33 @@ impl Pool {
         call: Call,
         host: Host,
         respond: impl FnOnce(Response) + Send,
-    ) -> (Result<(), Failure>, Vec<LogLine>) {
+    ) -> (Result<(), ScriptFailure>, Vec<LogLine>) {
         let uploads = matches!(&call, Call::Fetch(it) if matches!(it.body, Body::Stream { .. }));
         let [mut stream, place] = match self.admit(uploads.into()).await {
             Ok(permits) => permits,
             Err(failure) => return (Err(failure), Vec::new()),
         };
-        let mut log = Log::default();
+        let mut log = CallLog::default();
         let respond = matches!(call, Call::Fetch(_)).then_some(|response, content| {
             // A stream is refused before its head, so that no response is cut off for lack of room.
             if matches!(content, Content::Written(..)) && !uploads {
-                stream.merge(self.streaming.try_acquire().or(Err(Failure::Streams))?);
+                stream.merge(self.streaming.try_acquire().or(Err(ScriptFailure::Streams))?);
             }
             respond(response);
             Ok(())
         });
-        let progress = Progress::new();
+        let progress = CallProgress::new();
         let running = async {
             let mut process = self.take(&mut log).await?;
-            let streams = process.begin(call, Streams::new(Arc::clone(&progress)));
+            let streams = process.begin(call, CallStreams::new(Arc::clone(&progress)));
             let result = process.finish(&self.script, streams, host, respond, &mut log).await?;
             self.release(process);
-            result.map_err(Failure::Exception)
+            result.map_err(ScriptFailure::Exception)
         };
         let result = tokio::select! {
             // The limits come first, since a busy stream uses up the task's budget of polls.
             biased;
-            () = progress.stalled(self.script.wall_max) => Err(Failure::Timeout),
+            () = progress.stalled(self.script.wall_max) => Err(ScriptFailure::Timeout),
             never = progress.hold(place, &self.background) => match never {},
             result = running => result,
         };
@@ -105,25 +105,25 @@ impl Pool {
     }
 
     /// Waits for room for the streams of a request, and then for a place.
-    async fn admit(&self, stream_count: u32) -> Result<[SemaphorePermit<'_>; 2], Failure> {
-        let _waiting = self.waiting.try_acquire().or(Err(Failure::Busy))?;
+    async fn admit(&self, stream_count: u32) -> Result<[SemaphorePermit<'_>; 2], ScriptFailure> {
+        let _waiting = self.waiting.try_acquire().or(Err(ScriptFailure::Busy))?;
         let permits = async {
             let streams = self.streaming.acquire_many(stream_count).await.ok()?;
             Some([streams, self.running.acquire().await.ok()?])
         };
-        timeout(self.script.wall_max, permits).await.ok().flatten().ok_or(Failure::Busy)
+        timeout(self.script.wall_max, permits).await.ok().flatten().ok_or(ScriptFailure::Busy)
     }
 
-    async fn take(&self, log: &mut Log) -> Result<Process, Failure> {
+    async fn take(&self, log: &mut CallLog) -> Result<IsolateProcess, ScriptFailure> {
         while let Some((mut process, _)) = self.idle.with(Vec::pop) {
             if process.is_alive() {
                 return Ok(process);
             }
         }
-        Process::start(&self.program, &self.script, log).await
+        IsolateProcess::start(&self.program, &self.script, log).await
     }
 
-    fn release(&self, mut process: Process) {
+    fn release(&self, mut process: IsolateProcess) {
         if process.reset() {
             self.idle.with(|all| all.push((process, Instant::now())));
         }

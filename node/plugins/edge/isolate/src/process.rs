@@ -16,14 +16,14 @@ use tokio::process::{Child, ChildStdin, ChildStdout};
 use tokio::time::{Instant, sleep_until};
 
 use crate::api::{
-    Binding, Body, Call, Failure, Handlers, Host, HostCall, LogLine, Response, Script,
+    Binding, Body, Call, Handlers, Host, HostCall, LogLine, Response, Script, ScriptFailure,
 };
 use crate::limits::{
     HOST_CALLS_IN_FLIGHT_MAX, HOST_CALLS_MAX, KEY_BYTES_MAX, LIST_KEYS_MAX, LOAD_CPU_MIN,
     LOG_BYTES_MAX, LOG_LINES_MAX, METADATA_BYTES_MAX, TEXT_BYTES_MAX,
 };
-use crate::streams::Streams;
-use crate::watchdog::Watchdog;
+use crate::streams::CallStreams;
+use crate::watchdog::WorkerWatchdog;
 use crate::wire::{self, Content, Output};
 use crate::worker::WORKER_ARGUMENT;
 
@@ -31,22 +31,22 @@ use crate::worker::WORKER_ARGUMENT;
 const READ_BYTES: usize = 64 << 10;
 
 /// A worker that has loaded its script. Dropping it kills the worker.
-pub(crate) struct Process {
+pub(crate) struct IsolateProcess {
     pub(crate) handlers: Handlers,
-    pipes: Pipes,
-    watchdog: Watchdog,
+    pipes: WorkerPipes,
+    watchdog: WorkerWatchdog,
 }
 
-impl Process {
+impl IsolateProcess {
     /// Starts a worker, and waits until it has loaded the script.
     pub(crate) async fn start(
         program: &Path,
         script: &Script,
-        log: &mut Log,
-    ) -> Result<Self, Failure> {
-        let mut pipes = Pipes::open(program, script)?;
+        log: &mut CallLog,
+    ) -> Result<Self, ScriptFailure> {
+        let mut pipes = WorkerPipes::open(program, script)?;
         pipes.send(wire::load(script));
-        let mut watchdog = Watchdog::new(pipes.child.id(), script.memory_bytes);
+        let mut watchdog = WorkerWatchdog::new(pipes.child.id(), script.memory_bytes);
         let loading = async {
             loop {
                 match pipes.receive().await? {
@@ -65,7 +65,7 @@ impl Process {
     }
 
     /// Queues the frame of a call, and returns its streams.
-    pub(crate) fn begin(&mut self, call: Call, mut streams: Streams) -> Streams {
+    pub(crate) fn begin(&mut self, call: Call, mut streams: CallStreams) -> CallStreams {
         self.pipes.send(streams.begin(call));
         streams
     }
@@ -74,11 +74,11 @@ impl Process {
     pub(crate) async fn finish(
         &mut self,
         script: &Script,
-        mut streams: Streams,
+        mut streams: CallStreams,
         host: Host,
-        mut respond: Option<impl FnOnce(Response, Content) -> Result<(), Failure>>,
-        log: &mut Log,
-    ) -> Result<Result<(), String>, Failure> {
+        mut respond: Option<impl FnOnce(Response, Content) -> Result<(), ScriptFailure>>,
+        log: &mut CallLog,
+    ) -> Result<Result<(), String>, ScriptFailure> {
         let pipes = &mut self.pipes;
         let invalid = || crashed("invalid use of a stream");
         let (mut running, mut host_calls, mut alarm) = (FuturesUnordered::new(), 0, None);
@@ -181,11 +181,11 @@ fn validate(script: &Script, mut call: HostCall, body: Body) -> Option<HostCall>
 }
 
 /// Interprets a frame that ends the process, or is out of place.
-fn failure(output: &Output, body: &[u8]) -> Failure {
+fn failure(output: &Output, body: &[u8]) -> ScriptFailure {
     match output {
-        Output::Aborted => Failure::Exception(text(body)),
-        Output::Cpu => Failure::Cpu,
-        Output::Memory => Failure::Memory,
+        Output::Aborted => ScriptFailure::Exception(text(body)),
+        Output::Cpu => ScriptFailure::Cpu,
+        Output::Memory => ScriptFailure::Memory,
         Output::Unconfined => crashed(text(body)),
         Output::Ready(_)
         | Output::Response(..)
@@ -200,8 +200,8 @@ fn failure(output: &Output, body: &[u8]) -> Failure {
     }
 }
 
-fn crashed(reason: impl std::fmt::Display) -> Failure {
-    Failure::Crashed(reason.to_string())
+fn crashed(reason: impl std::fmt::Display) -> ScriptFailure {
+    ScriptFailure::Crashed(reason.to_string())
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -210,7 +210,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// A child process, and the buffers of its standard input and output.
-struct Pipes {
+struct WorkerPipes {
     child: Child,
     stdin: ChildStdin,
     stdout: ChildStdout,
@@ -218,8 +218,8 @@ struct Pipes {
     outgoing: VecDeque<Cursor<Vec<u8>>>,
 }
 
-impl Pipes {
-    fn open(program: &Path, script: &Script) -> Result<Self, Failure> {
+impl WorkerPipes {
+    fn open(program: &Path, script: &Script) -> Result<Self, ScriptFailure> {
         let mut command = confine::command(program);
         command.arg(WORKER_ARGUMENT).args(wire::arguments(script)).stderr(Stdio::null());
         let mut child = command.spawn().map_err(|it| crashed(format!("cannot start: {it}")))?;
@@ -233,7 +233,7 @@ impl Pipes {
     }
 
     /// Returns the next frame, or none after it has written one: the worker may be blocked on either pipe. It is cancel-safe.
-    async fn receive(&mut self) -> Result<Option<(Output, Vec<u8>)>, Failure> {
+    async fn receive(&mut self) -> Result<Option<(Output, Vec<u8>)>, ScriptFailure> {
         loop {
             if let Some(frame) = wire::decode(&mut self.incoming).map_err(crashed)? {
                 self.incoming.shrink_to(2 * READ_BYTES);
@@ -261,13 +261,13 @@ impl Pipes {
 
 /// The log of one call, within its limits.
 #[derive(Default)]
-pub(crate) struct Log {
+pub(crate) struct CallLog {
     lines: Vec<LogLine>,
     bytes: usize,
     dropped_count: usize,
 }
 
-impl Log {
+impl CallLog {
     fn push(&mut self, level: &str, body: &[u8]) {
         let text = text(body);
         self.bytes = self.bytes.saturating_add(text.len());

@@ -16,7 +16,7 @@ use tokio::sync::mpsc::{Sender, channel};
 
 use crate::api::{Body, Call, Chunks, HostReply};
 use crate::limits::{CHUNK_BYTES_MAX, HOST_CALLS_MAX, OPEN_BODIES_MAX};
-use crate::place::Progress;
+use crate::place::CallProgress;
 use crate::wire::{self, Content};
 
 /// The id of the body of the client's request. That of a response is the id of its host call.
@@ -32,16 +32,16 @@ const BROKEN: &str = "the script has not completed the body";
 const EVICTED: &str = "The body was cancelled, because too many responses were left unread";
 
 /// The streams of a call, by id. A method returns `None` if the worker has violated the protocol.
-pub(crate) struct Streams {
-    pub(crate) progress: Arc<Progress>,
-    sources: BTreeMap<u64, Source>,
+pub(crate) struct CallStreams {
+    pub(crate) progress: Arc<CallProgress>,
+    sources: BTreeMap<u64, BodySource>,
     /// The bodies that the worker writes. An empty chunk completes one.
     sinks: BTreeMap<u64, Sender<Result<Vec<u8>, String>>>,
     notices: FuturesUnordered<BoxFuture<'static, Vec<u8>>>,
 }
 
 /// A body that the worker may read.
-struct Source {
+struct BodySource {
     chunks: Chunks,
     length: Option<u64>,
     /// Whether the worker waits for a chunk.
@@ -50,8 +50,8 @@ struct Source {
     is_unread: bool,
 }
 
-impl Streams {
-    pub(crate) fn new(progress: Arc<Progress>) -> Self {
+impl CallStreams {
+    pub(crate) fn new(progress: Arc<CallProgress>) -> Self {
         let (sources, sinks) = (BTreeMap::new(), BTreeMap::new());
         Self { progress, sources, sinks, notices: FuturesUnordered::new() }
     }
@@ -90,7 +90,7 @@ impl Streams {
         match content {
             Content::Whole => Some(Body::Whole(bytes)),
             Content::Relayed(id) => {
-                let Source { chunks, length, .. } = self.sources.remove(&id)?;
+                let BodySource { chunks, length, .. } = self.sources.remove(&id)?;
                 Some(Body::Stream { chunks, length })
             }
             Content::Written(id, length) => {
@@ -156,7 +156,7 @@ impl Streams {
         let Body::Stream { chunks, length } = body else { return };
         let chunks = chunks.try_filter(|it| ready(!it.is_empty())).fuse().boxed();
         let is_unread = id != REQUEST_ID;
-        self.sources.insert(id, Source { chunks, length, is_wanted: false, is_unread });
+        self.sources.insert(id, BodySource { chunks, length, is_wanted: false, is_unread });
         let mut unread = self.sources.values_mut().filter(|it| it.is_unread);
         if let Some(oldest) = unread.nth_back(OPEN_BODIES_MAX) {
             (oldest.chunks, oldest.is_unread) =

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::api::Failure;
+use crate::api::ScriptFailure;
 
 /// Poll interval for `/proc`, and the tolerance for the coarse ticks of CPU time.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -20,13 +20,13 @@ const TICK: Duration = Duration::from_millis(10);
 const RESIDENT_BYTES_EXTRA: usize = 64 << 20;
 
 /// Watches one worker.
-pub(crate) struct Watchdog {
+pub(crate) struct WorkerWatchdog {
     process_id: Option<u32>,
     resident_bytes_max: usize,
     measured_at: Instant,
 }
 
-impl Watchdog {
+impl WorkerWatchdog {
     pub(crate) fn new(process_id: Option<u32>, heap_bytes: usize) -> Self {
         let resident_bytes_max = heap_bytes.saturating_mul(2).saturating_add(RESIDENT_BYTES_EXTRA);
         Self { process_id, resident_bytes_max, measured_at: Instant::now() }
@@ -38,19 +38,19 @@ impl Watchdog {
         &mut self,
         cpu_max: Duration,
         renewal: impl Fn() -> T,
-    ) -> Failure {
+    ) -> ScriptFailure {
         let mut start: Option<(T, Duration)> = None;
         loop {
             sleep(POLL_INTERVAL).await;
             if self.is_oversized() {
-                return Failure::Memory;
+                return ScriptFailure::Memory;
             }
             let Some(used) = self.process_id.and_then(cpu_time) else { continue };
             start.take_if(|it| it.0 != renewal());
             if used.saturating_sub(start.get_or_insert((renewal(), used)).1 + POLL_INTERVAL)
                 > cpu_max
             {
-                return Failure::Cpu;
+                return ScriptFailure::Cpu;
             }
         }
     }

@@ -17,14 +17,14 @@ pub(crate) const PREFIX_BYTES: usize = 16;
 
 /// The head of the first frame to a worker. Its body is the source.
 #[derive(Serialize)]
-struct Load<'a> {
+struct LoadFrame<'a> {
     bindings: &'a [(String, Binding)],
     limits: serde_json::Value,
 }
 
 /// The head of any later frame to a worker.
 #[derive(Serialize)]
-enum Input<'a> {
+enum InputFrame<'a> {
     /// A call, and whether the body of its request is a stream.
     Call(&'a Call, bool),
     /// The reader of this stream has gone.
@@ -104,7 +104,7 @@ pub(crate) fn load(script: &Script) -> Vec<u8> {
         "metadataBytes": METADATA_BYTES_MAX,
         "textBytes": TEXT_BYTES_MAX,
     });
-    encode(&Load { bindings: &script.bindings, limits }, script.source.as_bytes())
+    encode(&LoadFrame { bindings: &script.bindings, limits }, script.source.as_bytes())
 }
 
 pub(crate) fn call(call: &Call) -> Vec<u8> {
@@ -113,7 +113,7 @@ pub(crate) fn call(call: &Call) -> Vec<u8> {
         Call::Scheduled { .. } => Some(&[][..]),
         Call::Queue { json, .. } => Some(json.as_bytes()),
     };
-    encode(&Input::Call(call, body.is_none()), body.unwrap_or_default())
+    encode(&InputFrame::Call(call, body.is_none()), body.unwrap_or_default())
 }
 
 pub(crate) fn reply(id: u64, result: &Result<HostReply, String>) -> Vec<u8> {
@@ -130,23 +130,23 @@ pub(crate) fn reply(id: u64, result: &Result<HostReply, String>) -> Vec<u8> {
     if body.len() > BODY_BYTES_MAX {
         return chunk(id, Err(&format!("the body is larger than {BODY_BYTES_MAX} bytes")));
     }
-    encode(&Input::Reply(id, head), body)
+    encode(&InputFrame::Reply(id, head), body)
 }
 
 /// Returns the reply to a read or a write.
 pub(crate) fn chunk(id: u64, result: Result<&[u8], &str>) -> Vec<u8> {
     match result {
-        Ok(bytes) => encode(&Input::Reply(id, serde_json::Value::Null), bytes),
-        Err(message) => encode(&Input::Rejection(id, message), &[]),
+        Ok(bytes) => encode(&InputFrame::Reply(id, serde_json::Value::Null), bytes),
+        Err(message) => encode(&InputFrame::Rejection(id, message), &[]),
     }
 }
 
 pub(crate) fn gone(id: u64) -> Vec<u8> {
-    encode(&Input::Gone(id), &[])
+    encode(&InputFrame::Gone(id), &[])
 }
 
 pub(crate) fn wake() -> Vec<u8> {
-    encode(&Input::Wake(()), &[])
+    encode(&InputFrame::Wake(()), &[])
 }
 
 fn whole(body: &Body) -> Option<&[u8]> {

@@ -9,7 +9,7 @@ use std::process::{ExitCode, exit};
 use std::rc::Rc;
 use std::time::Duration;
 
-use confine::{Limits, confine};
+use confine::{ProcessLimits, confine};
 use rquickjs::{
     ArrayBuffer, Coerced, Context, Ctx, Function, Module, Object, Persistent, Runtime, TypedArray,
     Value,
@@ -64,10 +64,10 @@ pub fn serve() -> ExitCode {
     // The standard library's own handle would split frames at line breaks.
     let Ok(stdout) = io::stdout().as_fd().try_clone_to_owned() else { return ExitCode::FAILURE };
     let deadline = Cell::new(cpu_time().saturating_add(cpu_max.max(LOAD_CPU_MIN)));
-    let node = Rc::new(Node { stdout: stdout.into(), buffer: RefCell::default(), deadline });
+    let node = Rc::new(NodePipes { stdout: stdout.into(), buffer: RefCell::default(), deadline });
 
     let address_bytes = (memory_bytes as u64).saturating_mul(2).saturating_add(ADDRESS_BYTES_EXTRA);
-    match confine(Limits { address_bytes, cpu_seconds: None }) {
+    match confine(ProcessLimits { address_bytes, cpu_seconds: None }) {
         Ok(lacking) if !lacking.contains(&"seccomp") => {}
         Ok(_) => node.end("Unconfined", "scripts need seccomp, which this kernel does not allow"),
         Err(error) => node.end("Unconfined", &format!("cannot confine the process: {error}")),
@@ -107,7 +107,7 @@ pub fn serve() -> ExitCode {
 }
 
 /// Installs the web APIs, and returns the exports of the event loop.
-fn load_runtime<'js>(ctx: &Ctx<'js>, node: &Rc<Node>) -> rquickjs::Result<Object<'js>> {
+fn load_runtime<'js>(ctx: &Ctx<'js>, node: &Rc<NodePipes>) -> rquickjs::Result<Object<'js>> {
     let native = native::functions(ctx)?;
     let sender = Rc::clone(node);
     let send = move |head: String, body: Bytes| sender.send(&head, &body.0);
@@ -133,7 +133,7 @@ fn load_runtime<'js>(ctx: &Ctx<'js>, node: &Rc<Node>) -> rquickjs::Result<Object
 fn run<'js>(
     ctx: &Ctx<'js>,
     calls: &Object<'js>,
-    node: &Node,
+    node: &NodePipes,
     cpu_max: Duration,
 ) -> rquickjs::Result<std::convert::Infallible> {
     let function = |name| calls.get::<_, Function<'js>>(name);
@@ -176,7 +176,7 @@ fn run<'js>(
 }
 
 /// Ends the process with an error that the event loop has not caught.
-fn abort(ctx: &Ctx<'_>, node: &Node, error: &rquickjs::Error) -> ! {
+fn abort(ctx: &Ctx<'_>, node: &NodePipes, error: &rquickjs::Error) -> ! {
     if !error.is_exception() {
         node.check_heap(ctx);
         node.end("Aborted", &error.to_string());
@@ -198,14 +198,14 @@ fn cpu_time() -> Duration {
 }
 
 /// The worker's end of the pipes. An exceeded limit ends the process, so a script cannot catch it.
-struct Node {
+struct NodePipes {
     stdout: File,
     buffer: RefCell<Vec<u8>>,
     /// CPU time of the process at which the running call fails.
     deadline: Cell<Duration>,
 }
 
-impl Node {
+impl NodePipes {
     /// Flushes, and returns the head and body of the next frame.
     fn read(&self) -> (Vec<u8>, Vec<u8>) {
         self.flush();

@@ -20,7 +20,7 @@ use gateway::admission::{Credentials, Pass};
 use gateway::cookie;
 use gateway::cors::is_cookie_valid;
 use gateway::problem::{NOT_FOUND, ORIGIN_FORBIDDEN, TOKEN_INVALID};
-use jwt::{Claims, Expected, Issuers, TokenError};
+use jwt::{Claims, ExpectedClaims, Issuers, TokenError};
 use outbound::WebClient;
 use serde_json::Value;
 
@@ -57,22 +57,25 @@ pub(crate) const TOKEN_PROBLEMS: [ProblemClass; 4] =
     [NOT_FOUND, ORIGIN_FORBIDDEN, TOKEN_INVALID, UNAVAILABLE];
 
 /// State shared by all log-ins.
-pub(crate) struct Flow {
+pub(crate) struct OidcFlow {
     pub(crate) providers: Vec<Provider>,
     pub(crate) issuers: Issuers,
     pub(crate) client: WebClient,
 }
 
 /// One log-in.
-struct Attempt<'a> {
-    flow: &'a Flow,
+struct OidcLoginAttempt<'a> {
+    flow: &'a OidcFlow,
     provider: &'a Provider,
     request: &'a AdapterRequest,
     pass: Pass,
 }
 
-pub(crate) async fn begin(flow: Arc<Flow>, request: AdapterRequest) -> Result<Response, Problem> {
-    let attempt = Attempt::enter(&flow, &request).await?;
+pub(crate) async fn begin(
+    flow: Arc<OidcFlow>,
+    request: AdapterRequest,
+) -> Result<Response, Problem> {
+    let attempt = OidcLoginAttempt::enter(&flow, &request).await?;
     let Provider { issuer, client_id, .. } = attempt.provider;
     let metadata = match flow.issuers.metadata(issuer).await {
         Ok(metadata) => metadata,
@@ -103,11 +106,11 @@ pub(crate) async fn begin(flow: Arc<Flow>, request: AdapterRequest) -> Result<Re
 
 /// Turns the form of `response_mode=form_post` into a `GET`: a browser sends its cookie with no `POST` from another site.
 pub(crate) async fn relay_form(
-    flow: Arc<Flow>,
+    flow: Arc<OidcFlow>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let attempt = Attempt::enter(&flow, &request).await?;
+    let attempt = OidcLoginAttempt::enter(&flow, &request).await?;
     let body = request.read(body).await?;
     let fields =
         form_urlencoded::parse(&body).filter(|it| matches!(&*it.0, "code" | "error" | "state"));
@@ -115,8 +118,11 @@ pub(crate) async fn relay_form(
     Ok(redirect(format!("/oidc/{}/callback?{query}", attempt.provider.name), []))
 }
 
-pub(crate) async fn finish(flow: Arc<Flow>, request: AdapterRequest) -> Result<Response, Problem> {
-    let attempt = Attempt::enter(&flow, &request).await?;
+pub(crate) async fn finish(
+    flow: Arc<OidcFlow>,
+    request: AdapterRequest,
+) -> Result<Response, Problem> {
+    let attempt = OidcLoginAttempt::enter(&flow, &request).await?;
     let query = gateway::query::parameters(request.head.uri.query().unwrap_or_default())?;
     let mut secrets = attempt.secrets();
     let own = secrets.iter().position(|it| query.get("state") == Some(&attempt.derive(it)[0]));
@@ -138,11 +144,11 @@ pub(crate) async fn finish(flow: Arc<Flow>, request: AdapterRequest) -> Result<R
 
 /// Trades the ID token of a native app for a ticket, once. The token has only the digest of the app's nonce, so it is useless alone.
 pub(crate) async fn accept_token(
-    flow: Arc<Flow>,
+    flow: Arc<OidcFlow>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let attempt = Attempt::enter(&flow, &request).await?;
+    let attempt = OidcLoginAttempt::enter(&flow, &request).await?;
     let apps = &attempt.provider.native_client_ids;
     if apps.is_empty() {
         return Err(NOT_FOUND.because("This provider has no `native_client_ids`."));
@@ -169,8 +175,8 @@ pub(crate) async fn accept_token(
     Ok((StatusCode::NO_CONTENT, AppendHeaders(cookies)).into_response())
 }
 
-impl<'a> Attempt<'a> {
-    async fn enter(flow: &'a Flow, request: &'a AdapterRequest) -> Result<Self, Problem> {
+impl<'a> OidcLoginAttempt<'a> {
+    async fn enter(flow: &'a OidcFlow, request: &'a AdapterRequest) -> Result<Self, Problem> {
         let pass =
             request.enter(Access::Anyone, Credentials::Public(&request.head.headers)).await?;
         let name = request.head.uri.path().split('/').nth(2);
@@ -248,7 +254,8 @@ impl<'a> Attempt<'a> {
         apps: &[String],
     ) -> Result<Claims, TokenError> {
         let Provider { issuer, client_id, .. } = self.provider;
-        let expected = Expected { issuer, audience: client_id, jwks_url: None, now: self.now() };
+        let expected =
+            ExpectedClaims { issuer, audience: client_id, jwks_url: None, now: self.now() };
         let claims = self.flow.issuers.verify_any_tenant(token, &expected, apps).await?;
         let is_own = |party: &str| party == client_id || apps.iter().any(|it| it == party);
         let checks = [

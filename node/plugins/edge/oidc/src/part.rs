@@ -17,7 +17,9 @@ use outbound::Egress;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::flow::{FORM, Flow, PROBLEMS, TOKEN_PROBLEMS, accept_token, begin, finish, relay_form};
+use crate::flow::{
+    FORM, OidcFlow, PROBLEMS, TOKEN_PROBLEMS, accept_token, begin, finish, relay_form,
+};
 use crate::provider::Provider;
 
 const SECTION: Section = Section::list("login_providers");
@@ -77,13 +79,13 @@ impl Part for Oidc {
 
         let client = node.need::<Egress>().client(None);
         let flow =
-            Arc::new(Flow { providers: self.0, issuers: Issuers::new(client.clone()), client });
+            Arc::new(OidcFlow { providers: self.0, issuers: Issuers::new(client.clone()), client });
         add_routes(node, &flow);
         Ok(())
     }
 }
 
-fn add_routes(node: &mut Mount<'_>, flow: &Arc<Flow>) {
+fn add_routes(node: &mut Mount<'_>, flow: &Arc<OidcFlow>) {
     let at = |name, method, path| Adapter { name, method, path };
     let there = at("BeginProviderLogIn", MethodFilter::GET, "/oidc/{provider}");
     let back = at("FinishProviderLogIn", MethodFilter::GET, "/oidc/{provider}/callback");

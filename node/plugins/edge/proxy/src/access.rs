@@ -13,7 +13,7 @@ use gateway::cookie;
 use gateway::cors::is_cookie_valid;
 use gateway::keys::{API_KEY_HEADER, API_SCOPE, ApiKey, ScopeForm, find_api_key};
 use gateway::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
-use jwt::{Claims, Expected, Issuers, TokenError};
+use jwt::{Claims, ExpectedClaims, Issuers, TokenError};
 
 use crate::revocation::Revocation;
 
@@ -32,7 +32,7 @@ const ROLE_MISSING: ProblemClass = ProblemClass { status: 403, code: "role_missi
 const ISSUER: ProblemClass = ProblemClass { status: 503, code: "issuer_unavailable" };
 
 /// The client of a request, as far as its route has asked.
-pub(crate) enum Identity {
+pub(crate) enum ProxyClientIdentity {
     Anonymous,
     Account(Id),
     Key(ApiKey),
@@ -44,11 +44,11 @@ pub(crate) async fn admit(
     route: &ProxyRoute,
     request: &AdapterRequest,
     issuers: &Issuers,
-) -> Result<(Pass, Identity, Revocation), Problem> {
+) -> Result<(Pass, ProxyClientIdentity, Revocation), Problem> {
     let headers = &request.head.headers;
     let public = || request.enter(Access::Anyone, Credentials::Public(headers));
     if !route.needs_identity() {
-        return Ok((public().await?, Identity::Anonymous, Revocation::default()));
+        return Ok((public().await?, ProxyClientIdentity::Anonymous, Revocation::default()));
     }
     let text = |name| headers.get(name).and_then(|it| it.to_str().ok());
     let bearer = text(AUTHORIZATION.as_str()).and_then(|it| it.split_once(' '));
@@ -64,7 +64,7 @@ pub(crate) async fn admit(
         }
         check_scopes(&rule.scopes, |scope| key.has_scope(&format!("{API_SCOPE}:{scope}")))?;
         let revocation = Revocation::of_key(&request.gateway, &key, secret);
-        return Ok((pass, Identity::Key(key), revocation));
+        return Ok((pass, ProxyClientIdentity::Key(key), revocation));
     }
     // Tokens of roost have no dots.
     if let Some((rule, token)) = route.jwt.as_ref().zip(bearer.filter(|it| it.contains('.'))) {
@@ -73,7 +73,7 @@ pub(crate) async fn admit(
         check_scopes(&rule.scopes, |scope| claims.scopes().any(|it| it == scope))?;
         check_roles(rule, &claims)?;
         let revocation = Revocation::of_jwt(&claims, request.gateway.client.now());
-        return Ok((pass, Identity::Subject(claims), revocation));
+        return Ok((pass, ProxyClientIdentity::Subject(claims), revocation));
     }
     if !route.needs_session {
         public().await?;
@@ -90,7 +90,7 @@ pub(crate) async fn admit(
     let pass = request.enter(Access::Account, Credentials::Headers(&headers)).await?;
     let Caller::Account(user) = *pass.caller() else { unreachable!("only accounts pass") };
     let token = bearer.or_else(|| cookie::token(&headers)).unwrap_or_default();
-    Ok((pass, Identity::Account(user), Revocation::of_token(&request.gateway, token)))
+    Ok((pass, ProxyClientIdentity::Account(user), Revocation::of_token(&request.gateway, token)))
 }
 
 async fn verify_token(
@@ -100,7 +100,7 @@ async fn verify_token(
     issuers: &Issuers,
 ) -> Result<Claims, Problem> {
     let now = Duration::from_micros(request.gateway.client.now().0);
-    let expected = Expected { issuer, audience, jwks_url: jwks_url.as_deref(), now };
+    let expected = ExpectedClaims { issuer, audience, jwks_url: jwks_url.as_deref(), now };
     issuers.verify_for(token, &expected, audiences).await.map_err(|error| match error {
         // The reason is in the log; it names addresses behind the proxy.
         TokenError::Unavailable(_) => ISSUER.because("The keys of the issuer cannot be read now."),
@@ -134,7 +134,7 @@ fn has_own_secret(headers: &HeaderMap) -> bool {
     words.any(|it| it.starts_with(SECRET_PREFIX) || Some(it) == key)
 }
 
-impl Identity {
+impl ProxyClientIdentity {
     /// Names the client to the server. With a secret of roost the server could act as the client, so it gets none.
     pub(crate) fn announce(self, headers: &mut HeaderMap) {
         let words = |all: Vec<&str>| Some(all.join(" "));

@@ -17,7 +17,7 @@ use futures::future::join_all;
 use gateway::metrics::Metrics;
 use http_body_util::BodyExt;
 use hyper::body::Body as _;
-use outbound::{Egress, Functions};
+use outbound::{Egress, FunctionInvoker};
 use runtime::client::Client;
 use tasks::Shared;
 use tokio::net::TcpStream;
@@ -25,41 +25,41 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use crate::balancer::{
-    Analysis, BreakerPolicy, Lease, Member, NoServer, Outcome, Policy, Pool, RetryBudget,
-    Selection, ServerStatus,
+    BalancingStrategy, BreakerOutcome, BreakerPolicy, CanaryAnalysis, NoServer, PoolMember,
+    PoolPolicy, RetryBudget, ServerLease, ServerPool, ServerStatus,
 };
-use crate::bodies::{Download, Upload};
+use crate::bodies::{ProxyRequestBody, ProxyResponseBody};
 use crate::client::{UpstreamClient, client};
 use crate::headers::is_encoded;
 use crate::http_cache::Body;
 use crate::tcp;
-use crate::traffic::Traffic;
+use crate::traffic::TrafficMetrics;
 
 /// State shared by all upstreams of a node.
-pub(crate) struct Node {
+pub(crate) struct UpstreamContext {
     pub(crate) client: Client,
-    pub(crate) traffic: Traffic,
-    pub(crate) functions: Functions,
+    pub(crate) traffic: TrafficMetrics,
+    pub(crate) functions: FunctionInvoker,
     /// By [`UpstreamProtocol`].
     http: [UpstreamClient; 2],
     began: Instant,
 }
 
 /// One revision of an upstream.
-pub(crate) struct Backend {
+pub(crate) struct UpstreamBackend {
     pub(crate) upstream: SetUpstream,
     /// 0 for one of the settings.
     pub(crate) revision: Offset,
-    pub(crate) node: Arc<Node>,
-    pub(crate) trial: Shared<Trial>,
+    pub(crate) node: Arc<UpstreamContext>,
+    pub(crate) trial: Shared<CanaryTrial>,
     /// It passes from revision to revision.
-    servers: Arc<Shared<(Pool, RetryBudget)>>,
+    servers: Arc<Shared<(ServerPool, RetryBudget)>>,
 }
 
 /// What a node has seen of the release of one revision.
 #[derive(Default)]
-pub(crate) struct Trial {
-    pub(crate) analysis: Analysis,
+pub(crate) struct CanaryTrial {
+    pub(crate) analysis: CanaryAnalysis,
     pub(crate) requests: u64,
     /// Whether it was replaced or deleted. Long requests may still hold it.
     pub(crate) is_over: bool,
@@ -67,13 +67,13 @@ pub(crate) struct Trial {
 
 /// Counts a request for its server until it is dropped.
 pub(crate) struct InFlight {
-    backend: Arc<Backend>,
-    lease: Lease,
+    backend: Arc<UpstreamBackend>,
+    lease: ServerLease,
 }
 
 /// Why a request has no response.
 #[derive(Clone, Debug)]
-pub(crate) enum Failure {
+pub(crate) enum ForwardFailure {
     /// Nothing was sent.
     NoServer(NoServer),
     /// The body of the client has broken off, or stalled.
@@ -86,28 +86,28 @@ pub(crate) enum Failure {
     Server { why: String, is_sent: bool, is_timeout: bool },
 }
 
-impl Node {
+impl UpstreamContext {
     pub(crate) fn new(cluster: Client, metrics: &Metrics, egress: &Egress) -> Arc<Self> {
         let http = [UpstreamProtocol::Http1, UpstreamProtocol::Http2].map(|it| client(egress, it));
         Arc::new(Self {
             client: cluster,
-            traffic: Traffic::new(metrics),
-            functions: Functions::default(),
+            traffic: TrafficMetrics::new(metrics),
+            functions: FunctionInvoker::default(),
             http,
             began: Instant::now(),
         })
     }
 }
 
-impl Backend {
+impl UpstreamBackend {
     /// Takes over the servers of the revision before, and starts the health checks.
     pub(crate) fn new(
         upstream: SetUpstream,
         revision: Offset,
-        node: &Arc<Node>,
+        node: &Arc<UpstreamContext>,
         before: Option<&Self>,
     ) -> Arc<Self> {
-        let policy = Policy {
+        let policy = PoolPolicy {
             breaker: BreakerPolicy {
                 failures: upstream.breaker.failures,
                 open: seconds(upstream.breaker.open_seconds),
@@ -116,7 +116,7 @@ impl Backend {
             requests_max: upstream.requests_max,
             is_checked: upstream.health_check.is_some(),
         };
-        let member = |UpstreamServer { url, weight, version }: &UpstreamServer| Member {
+        let member = |UpstreamServer { url, weight, version }: &UpstreamServer| PoolMember {
             url: url.trim_end_matches('/').into(),
             version: version.clone(),
             weight: *weight,
@@ -145,10 +145,10 @@ impl Backend {
     pub(crate) async fn send(
         self: &Arc<Self>,
         head: &Parts,
-        upload: &Upload,
+        upload: &ProxyRequestBody,
         version: &str,
-        selection: Selection,
-    ) -> Result<Response<Body>, Failure> {
+        selection: BalancingStrategy,
+    ) -> Result<Response<Body>, ForwardFailure> {
         let mut tried = Vec::new();
         let is_repeatable = head.method.is_idempotent() && upload.is_empty();
         let lease = |tried: &[Arc<str>]| {
@@ -162,7 +162,9 @@ impl Backend {
         });
         let mut flight = match first {
             Ok(first) => self.count(first),
-            Err(_) => self.lease_unsent(version, selection, &[]).map_err(Failure::NoServer)?,
+            Err(_) => {
+                self.lease_unsent(version, selection, &[]).map_err(ForwardFailure::NoServer)?
+            }
         };
         loop {
             let result = self.attempt(&flight.lease.url, head, upload, began).await;
@@ -171,32 +173,32 @@ impl Backend {
                     if (502..=504).contains(&it.status().as_u16())
                         && !flight.lease.url.starts_with(FUNCTION_SCHEME) =>
                 {
-                    Outcome::RequestFailure
+                    BreakerOutcome::RequestFailure
                 }
-                Ok(_) => Outcome::Success,
-                Err(Failure::Server { is_sent: true, .. }) => Outcome::RequestFailure,
-                Err(Failure::Server { is_sent: false, .. }) => Outcome::Failure,
-                Err(_) => Outcome::Abandoned,
+                Ok(_) => BreakerOutcome::Success,
+                Err(ForwardFailure::Server { is_sent: true, .. }) => BreakerOutcome::RequestFailure,
+                Err(ForwardFailure::Server { is_sent: false, .. }) => BreakerOutcome::Failure,
+                Err(_) => BreakerOutcome::Abandoned,
             };
-            if outcome == Outcome::Success {
+            if outcome == BreakerOutcome::Success {
                 flight.report(outcome, began);
             } else if !tried.contains(&flight.lease.url) {
                 // A request counts against a server once.
                 flight.report(outcome, Instant::now());
             }
             let mut next = None;
-            if matches!(outcome, Outcome::RequestFailure | Outcome::Failure)
+            if matches!(outcome, BreakerOutcome::RequestFailure | BreakerOutcome::Failure)
                 && tried.len() < self.upstream.retries as usize
             {
                 tried.push(Arc::clone(&flight.lease.url));
                 let is_allowed =
                     |_: &InFlight| is_repeatable && self.servers.with(|it| it.1.withdraw());
                 next = match &result {
-                    Err(Failure::Server { is_sent: false, .. }) => {
+                    Err(ForwardFailure::Server { is_sent: false, .. }) => {
                         self.lease_unsent(version, selection, &tried).ok()
                     }
                     // It may only have closed a connection that was idle.
-                    Err(Failure::Server { is_timeout: false, .. }) => {
+                    Err(ForwardFailure::Server { is_timeout: false, .. }) => {
                         let same = || (tried.len() == 1).then(|| lease(&[]).ok()).flatten();
                         lease(&tried).ok().or_else(same).filter(is_allowed)
                     }
@@ -214,14 +216,15 @@ impl Backend {
     /// Connects to a server by TCP, and tries others.
     pub(crate) async fn connect(
         self: &Arc<Self>,
-        selection: Selection,
+        selection: BalancingStrategy,
     ) -> Option<(TcpStream, InFlight)> {
         let mut tried = Vec::new();
         for _ in 0..=self.upstream.retries {
             let mut flight =
                 self.lease_unsent(&self.upstream.release.version, selection, &tried).ok()?;
             let stream = tcp::connect(&flight.lease.url).await;
-            let outcome = if stream.is_ok() { Outcome::Success } else { Outcome::Failure };
+            let outcome =
+                if stream.is_ok() { BreakerOutcome::Success } else { BreakerOutcome::Failure };
             flight.report(outcome, Instant::now());
             match stream {
                 Ok(stream) => return Some((stream, flight)),
@@ -237,7 +240,7 @@ impl Backend {
     fn lease_unsent(
         self: &Arc<Self>,
         version: &str,
-        selection: Selection,
+        selection: BalancingStrategy,
         tried: &[Arc<str>],
     ) -> Result<InFlight, NoServer> {
         let lease = self.pool(|pool, now| match pool.lease(version, selection, tried, now) {
@@ -249,14 +252,14 @@ impl Backend {
         Ok(self.count(lease))
     }
 
-    fn count(self: &Arc<Self>, lease: Lease) -> InFlight {
+    fn count(self: &Arc<Self>, lease: ServerLease) -> InFlight {
         InFlight { backend: Arc::clone(self), lease }
     }
 
     fn deliver(
         &self,
         response: Response<Body>,
-        upload: &Upload,
+        upload: &ProxyRequestBody,
         flight: InFlight,
     ) -> Response<Body> {
         let responding = upload.watchdog().map(|watchdog| {
@@ -266,16 +269,16 @@ impl Backend {
             responding
         });
         let idle_max = seconds(self.upstream.idle_seconds);
-        response.map(|it| Download::new(it, idle_max, flight, responding).boxed_unsync())
+        response.map(|it| ProxyResponseBody::new(it, idle_max, flight, responding).boxed_unsync())
     }
 
     async fn attempt(
         &self,
         url: &str,
         head: &Parts,
-        upload: &Upload,
+        upload: &ProxyRequestBody,
         mut since: Instant,
-    ) -> Result<Response<Body>, Failure> {
+    ) -> Result<Response<Body>, ForwardFailure> {
         if let Some(function) = url.strip_prefix(FUNCTION_SCHEME) {
             return Box::pin(self.call_function(function, head, upload.clone())).await;
         }
@@ -287,10 +290,10 @@ impl Backend {
             let progress = upload.progress();
             match (result, progress.at.filter(|it| *it > since)) {
                 (Ok(Ok(response)), _) => return framed(response),
-                (Ok(Err(_)), _) if progress.is_broken => return Err(Failure::Client),
+                (Ok(Err(_)), _) if progress.is_broken => return Err(ForwardFailure::Client),
                 (Ok(Err(error)), _) => return Err(failure(&*error.cause, error.is_sent)),
                 (Err(_), Some(moved)) => since = moved,
-                (Err(_), None) if progress.is_starved => return Err(Failure::Client),
+                (Err(_), None) if progress.is_starved => return Err(ForwardFailure::Client),
                 (Err(late), None) => return Err(failure(&io::Error::from(late), true)),
             }
         }
@@ -305,7 +308,7 @@ impl Backend {
         let host = route.map(|it| &it.host).filter(|_| !self.upstream.rewrites_host);
         let request = host.into_iter().fold(Request::get(path), |it, host| it.header(HOST, host));
         let head = request.body(()).expect("the catalog has checked it").into_parts().0;
-        let response = self.attempt(url, &head, &Upload::default(), Instant::now()).await;
+        let response = self.attempt(url, &head, &ProxyRequestBody::default(), Instant::now()).await;
         response.is_ok_and(|it| it.status() < StatusCode::BAD_REQUEST)
     }
 
@@ -318,14 +321,14 @@ impl Backend {
         }
     }
 
-    fn pool<T>(&self, work: impl FnOnce(&mut Pool, Duration) -> T) -> T {
+    fn pool<T>(&self, work: impl FnOnce(&mut ServerPool, Duration) -> T) -> T {
         let now = self.node.began.elapsed();
         self.servers.with(|it| work(&mut it.0, now))
     }
 }
 
 impl InFlight {
-    fn report(&mut self, outcome: Outcome, at: Instant) {
+    fn report(&mut self, outcome: BreakerOutcome, at: Instant) {
         let now = at - self.backend.node.began;
         self.backend.servers.with(|it| it.0.report(&mut self.lease, outcome, now));
     }
@@ -338,7 +341,7 @@ impl Drop for InFlight {
 }
 
 /// Checks the servers of a revision until the next one has them.
-async fn watch(backend: Weak<Backend>, check: HealthCheck) {
+async fn watch(backend: Weak<UpstreamBackend>, check: HealthCheck) {
     while let Some(backend) = backend.upgrade().filter(|it| !it.trial.with(|it| it.is_over)) {
         let (next, servers) = (Instant::now() + seconds(check.interval_seconds), backend.status());
         join_all(servers.iter().map(|it| backend.check(&it.url, &check))).await;
@@ -352,12 +355,12 @@ pub(crate) fn seconds(count: u32) -> Duration {
 }
 
 /// Gives a response at most one length, which is true: the cache and clients of HTTP/2 rely on that.
-fn framed(mut response: Response<Body>) -> Result<Response<Body>, Failure> {
+fn framed(mut response: Response<Body>) -> Result<Response<Body>, ForwardFailure> {
     let (length, is_empty) =
         (response.body().size_hint().exact(), response.status() == StatusCode::NO_CONTENT);
     let headers = response.headers_mut();
     if is_encoded(headers) {
-        return Err(Failure::Malformed("it is compressed by a transfer coding".to_owned()));
+        return Err(ForwardFailure::Malformed("it is compressed by a transfer coding".to_owned()));
     }
     if is_empty || headers.contains_key(TRANSFER_ENCODING) {
         headers.remove(CONTENT_LENGTH);
@@ -376,14 +379,14 @@ fn stated_length(headers: &HeaderMap) -> Option<u64> {
 }
 
 /// The last cause is what a person wants to know.
-fn failure(error: &(dyn Error + 'static), is_sent: bool) -> Failure {
+fn failure(error: &(dyn Error + 'static), is_sent: bool) -> ForwardFailure {
     if error.downcast_ref().is_some_and(hyper::Error::is_parse) {
-        return Failure::Malformed(error.to_string());
+        return ForwardFailure::Malformed(error.to_string());
     }
     let is_timeout =
         error.downcast_ref::<io::Error>().is_some_and(|it| it.kind() == io::ErrorKind::TimedOut);
     match error.source().filter(|_| !is_timeout) {
         Some(cause) => failure(cause, is_sent),
-        None => Failure::Server { why: error.to_string(), is_sent, is_timeout },
+        None => ForwardFailure::Server { why: error.to_string(), is_sent, is_timeout },
     }
 }

@@ -18,12 +18,12 @@ use crate::http_cache::{Body, BodyError};
 
 /// The body of a request. Clones share it, so an attempt that has read nothing leaves it to the next.
 #[derive(Clone, Default)]
-pub(crate) struct Upload(Option<Arc<Shared<Source>>>);
+pub(crate) struct ProxyRequestBody(Option<Arc<Shared<RequestBodySource>>>);
 
-struct Source {
+struct RequestBodySource {
     /// None once it has been ended for a pause.
     body: Option<Body>,
-    progress: Progress,
+    progress: RequestBodyProgress,
     /// The task that waits for the client.
     reader: Option<Waker>,
     /// The task of a connection that serves this upload alone.
@@ -31,11 +31,11 @@ struct Source {
 }
 
 /// Watches an upload that was answered early, without keeping it alive.
-pub(crate) struct Watchdog(Weak<Shared<Source>>);
+pub(crate) struct UploadWatchdog(Weak<Shared<RequestBodySource>>);
 
 /// How far an upload is.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Progress {
+pub(crate) struct RequestBodyProgress {
     /// When the last piece was passed on, if any was.
     pub(crate) at: Option<Instant>,
     /// Whether the server wants more, and the client has not sent it.
@@ -46,26 +46,31 @@ pub(crate) struct Progress {
 }
 
 /// The body of a response. It ends with an error when it is silent for too long.
-pub(crate) struct Download {
+pub(crate) struct ProxyResponseBody {
     body: Body,
     idle_max: Duration,
     silence: Option<Pin<Box<Sleep>>>,
     _counted: InFlight,
-    /// Dropping it starts the [`Watchdog`] of the upload.
+    /// Dropping it starts the [`UploadWatchdog`] of the upload.
     _responding: Option<oneshot::Sender<()>>,
 }
 
-impl Upload {
+impl ProxyRequestBody {
     pub(crate) fn new(body: Body) -> Self {
         Self((!body.is_end_stream()).then(|| {
-            let (body, progress) = (Some(body), Progress::default());
-            Arc::new(Shared::new(Source { body, progress, reader: None, connection: None }))
+            let (body, progress) = (Some(body), RequestBodyProgress::default());
+            Arc::new(Shared::new(RequestBodySource {
+                body,
+                progress,
+                reader: None,
+                connection: None,
+            }))
         }))
     }
 
     /// Returns a watchdog, unless all of it has been passed on.
-    pub(crate) fn watchdog(&self) -> Option<Watchdog> {
-        self.0.as_ref().filter(|_| !self.has_ended()).map(|it| Watchdog(Arc::downgrade(it)))
+    pub(crate) fn watchdog(&self) -> Option<UploadWatchdog> {
+        self.0.as_ref().filter(|_| !self.has_ended()).map(|it| UploadWatchdog(Arc::downgrade(it)))
     }
 
     /// Names the task that the watchdog ends with the upload.
@@ -84,12 +89,12 @@ impl Upload {
         self.is_end_stream() || self.progress().has_ended
     }
 
-    pub(crate) fn progress(&self) -> Progress {
+    pub(crate) fn progress(&self) -> RequestBodyProgress {
         self.0.as_ref().map_or_default(|it| it.with(|it| it.progress))
     }
 }
 
-impl HttpBody for Upload {
+impl HttpBody for ProxyRequestBody {
     type Data = Bytes;
     type Error = BodyError;
 
@@ -98,7 +103,7 @@ impl HttpBody for Upload {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
         let Some(shared) = &self.0 else { return Poll::Ready(None) };
-        shared.with(|Source { body, progress, reader, .. }| {
+        shared.with(|RequestBodySource { body, progress, reader, .. }| {
             let Some(body) = body else {
                 return Poll::Ready(Some(Err("the upload has paused for too long".into())));
             };
@@ -109,8 +114,12 @@ impl HttpBody for Upload {
             };
             let is_broken = matches!(frame, Some(Err(_)));
             let has_ended = !matches!(&frame, Some(Ok(it)) if it.is_data());
-            *progress =
-                Progress { at: Some(Instant::now()), is_starved: false, is_broken, has_ended };
+            *progress = RequestBodyProgress {
+                at: Some(Instant::now()),
+                is_starved: false,
+                is_broken,
+                has_ended,
+            };
             Poll::Ready(frame)
         })
     }
@@ -128,7 +137,7 @@ impl HttpBody for Upload {
     }
 }
 
-impl Watchdog {
+impl UploadWatchdog {
     /// Ends the upload when its client or its server pauses after the response. Until then the limit of the response
     /// applies, because the client of a bidirectional stream may only listen.
     pub(crate) async fn run(self, responded: oneshot::Receiver<()>, pause_max: Duration) {
@@ -153,7 +162,7 @@ impl Watchdog {
     }
 }
 
-impl Download {
+impl ProxyResponseBody {
     pub(crate) fn new(
         body: Body,
         idle_max: Duration,
@@ -164,7 +173,7 @@ impl Download {
     }
 }
 
-impl HttpBody for Download {
+impl HttpBody for ProxyResponseBody {
     type Data = Bytes;
     type Error = BodyError;
 

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use axum::http::Method;
 use clap::{Args, Subcommand};
-use client::operate::asking::{Asking, OperateError};
+use client::operate::asking::{ClientOptions, OperateError};
 use client::operate::moves::word;
 use client::operate::progress::{hint, print, read};
 use client::operate::table::{Table, or_dash};
@@ -27,7 +27,7 @@ pub(crate) struct Upstreams {
 enum Command {
     /// Lists the upstreams.
     #[command(after_help = "Examples:\n  roost upstreams list")]
-    List(Asking),
+    List(ClientOptions),
     /// Puts an application behind the proxy. A repeat replaces its servers or a redirect, and keeps other rules.
     #[command(after_help = EXAMPLES)]
     Add(Add),
@@ -38,7 +38,7 @@ enum Command {
         #[arg(value_parser = word)]
         name: String,
         #[command(flatten)]
-        asking: Asking,
+        asking: ClientOptions,
     },
 }
 
@@ -57,7 +57,7 @@ struct Add {
     #[arg(long)]
     compress: bool,
     #[command(flatten)]
-    asking: Asking,
+    asking: ClientOptions,
 }
 
 impl Upstreams {

@@ -14,7 +14,7 @@ use hyper::body::Body as _;
 use outbound::{ConnectionPool, Egress, PoolOptions, SocketPool, UnixSocket};
 use tasks::Shared;
 
-use crate::bodies::Upload;
+use crate::bodies::ProxyRequestBody;
 use crate::http_cache::{Body, BodyError};
 use crate::pool::Http1Pool;
 
@@ -36,9 +36,9 @@ pub(crate) enum UpstreamClient {
 /// Connections of HTTP/2. Each is a task, because many requests share it.
 pub(crate) struct Http2Pool {
     egress: Egress,
-    hosts: ConnectionPool<Upload>,
+    hosts: ConnectionPool<ProxyRequestBody>,
     /// By URL.
-    sockets: Shared<BTreeMap<String, SocketPool<Upload>>>,
+    sockets: Shared<BTreeMap<String, SocketPool<ProxyRequestBody>>>,
 }
 
 /// Why a server has not responded.
@@ -64,7 +64,7 @@ impl UpstreamClient {
         &self,
         url: &str,
         head: &Parts,
-        upload: &Upload,
+        upload: &ProxyRequestBody,
     ) -> Result<Response<Body>, SendError> {
         let mut request = Request::new(upload.clone());
         *request.method_mut() = head.method.clone();
@@ -99,7 +99,7 @@ impl Http2Pool {
     async fn request(
         &self,
         url: &str,
-        mut request: Request<Upload>,
+        mut request: Request<ProxyRequestBody>,
     ) -> Result<Response<Body>, SendError> {
         let socket = UnixSocket::of(url);
         let base = if socket.is_some() { SOCKET_ORIGIN } else { url };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tasks::NodeContext;
 
-use crate::http_cache::Cache;
+use crate::http_cache::HttpCache;
 
 /// Poll interval for free disk space.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -18,7 +18,7 @@ pub(crate) async fn keep_free(
     context: NodeContext,
     folder: PathBuf,
     free_bytes_min: u64,
-    cache: Cache,
+    cache: HttpCache,
 ) {
     let wanted = free_bytes_min + free_bytes_min / MARGIN_DIVISOR;
     loop {

@@ -14,7 +14,9 @@ use http_body_util::BodyExt;
 use runtime::client::Client;
 
 use crate::disk_space::keep_free;
-use crate::http_cache::{Body, Cache, Counts, Disk, Origin, OriginError, SecondTier, Setup};
+use crate::http_cache::{
+    Body, CacheStats, DiskTierConfig, HttpCache, HttpCacheConfig, Origin, OriginError, SecondTier,
+};
 use crate::purges::follow;
 use crate::shared::{SharedCache, SharedCounts};
 
@@ -23,7 +25,7 @@ const FOLDER: &str = "cache";
 
 /// The edge cache of a node.
 pub struct EdgeCache {
-    cache: Cache,
+    cache: HttpCache,
     shared: Option<Arc<SharedCache>>,
 }
 
@@ -35,10 +37,12 @@ impl EdgeCache {
         shared: Option<Arc<SharedCache>>,
     ) -> Result<Self, OpenError> {
         let context = client.router().peers().context().clone();
-        let disk =
-            Disk { folder: config.data.join(FOLDER), bytes_max: config.cache_disk_mib << 20 };
+        let disk = DiskTierConfig {
+            folder: config.data.join(FOLDER),
+            bytes_max: config.cache_disk_mib << 20,
+        };
         let supervisor = client.supervisor().clone();
-        let cache = Cache::open(Setup {
+        let cache = HttpCache::open(HttpCacheConfig {
             memory_bytes_max: config.memory_shares().cache_mib << 20,
             disk: Some(disk),
             clock: Arc::new(world::wall),
@@ -60,7 +64,7 @@ impl EdgeCache {
     }
 
     /// What it has done, and has.
-    pub(crate) fn counts(&self) -> Counts {
+    pub(crate) fn counts(&self) -> CacheStats {
         self.cache.counts()
     }
 
@@ -128,7 +132,7 @@ pub(crate) fn site(scheme: &str, host: &str) -> String {
 ///
 /// [`OriginError`] from the cache.
 pub async fn within<F>(
-    cache: &Cache,
+    cache: &HttpCache,
     second_tier: Option<Arc<dyn SecondTier>>,
     request: Request,
     origin: impl Fn(Request) -> F + Send + Sync + 'static,

@@ -6,16 +6,16 @@ use prometheus::{GaugeVec, IntCounterVec, IntGauge, Opts, Registry};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::http_cache::{Counts, Traffic};
+use crate::http_cache::{CacheOutcome, CacheStats};
 use crate::shared::SharedCounts;
 
 /// What the cache has done and has, for Prometheus.
-pub(crate) fn metrics(counts: &Counts, shared: Option<SharedCounts>) -> Vec<MetricFamily> {
+pub(crate) fn metrics(counts: &CacheStats, shared: Option<SharedCounts>) -> Vec<MetricFamily> {
     let registry = Registry::new();
     let requests = "Requests to the edge cache by result.";
     let requests = Opts::new("roost_cache_requests_total", requests);
     let requests = IntCounterVec::new(requests, &["result"]).expect("sound names");
-    for traffic in Traffic::ALL {
+    for traffic in CacheOutcome::ALL {
         requests.with_label_values(&[traffic.name()]).inc_by(counts.of(traffic));
     }
     add(&registry, requests);
@@ -64,11 +64,16 @@ pub(crate) struct CacheLine {
 }
 
 impl CacheLine {
-    pub(crate) fn of(counts: &Counts, shared: Option<SharedCounts>) -> Self {
-        let sum = |all: &[Traffic]| all.iter().map(|it| counts.of(*it)).sum();
+    pub(crate) fn of(counts: &CacheStats, shared: Option<SharedCounts>) -> Self {
+        let sum = |all: &[CacheOutcome]| all.iter().map(|it| counts.of(*it)).sum();
         Self {
-            hits: sum(&[Traffic::Hit, Traffic::Shared, Traffic::Stale, Traffic::Collapsed]),
-            misses: sum(&[Traffic::Miss, Traffic::Bypass, Traffic::Failed]),
+            hits: sum(&[
+                CacheOutcome::Hit,
+                CacheOutcome::Shared,
+                CacheOutcome::Stale,
+                CacheOutcome::Collapsed,
+            ]),
+            misses: sum(&[CacheOutcome::Miss, CacheOutcome::Bypass, CacheOutcome::Failed]),
             memory_bytes: counts.memory_bytes,
             disk_bytes: counts.disk_bytes,
             shared,

@@ -31,10 +31,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::routes::Route;
+use crate::routes::CompiledProxyRoute;
 use crate::settings::GATEWAY;
 use crate::spool::{Spool, SpoolSpace};
-use crate::waf::{BODY_BYTES_MAX, Exceptions, Excerpt, Finding, Rules};
+use crate::waf::{BODY_BYTES_MAX, Exceptions, Excerpt, RuleSetFinding, Rules};
 
 /// Longest form with its files on a route that blocks, in bytes. It waits on the disk for its verdict.
 const UPLOAD_BYTES_MAX: usize = 1 << 30;
@@ -84,7 +84,7 @@ struct Inspection {
 }
 
 /// A body that passes unchanged. Its excerpt is sent on when it is complete, and dropped when it is too long.
-struct Tee {
+struct InspectedBody {
     body: Body,
     copy: Option<(Excerpt, oneshot::Sender<Excerpt>)>,
 }
@@ -143,7 +143,7 @@ impl Firewall {
     /// Inspects a request, and gives its body back.
     pub(crate) async fn inspect(
         &self,
-        route: &Route,
+        route: &CompiledProxyRoute,
         rule: &WafRule,
         request: &mut AdapterRequest,
         body: Body,
@@ -175,7 +175,7 @@ impl Firewall {
             let detecting = self.clone().detect(inspection, receiver);
             request.gateway.client.supervisor().spawn("proxy.firewall", detecting);
             let copy = excerpt.ok().flatten().filter(|_| !body.is_end_stream()).zip(Some(sender));
-            return Ok(Body::new(Tee { body, copy }));
+            return Ok(Body::new(InspectedBody { body, copy }));
         }
 
         let (mut excerpt, began) = (excerpt?, Instant::now());
@@ -268,7 +268,7 @@ impl Firewall {
             (it, finding)
         });
         // An inspection does not panic, but it is cancelled when the node ends.
-        let Ok((it, Finding { is_attack, rules })) = inspecting.await else { return true };
+        let Ok((it, RuleSetFinding { is_attack, rules })) = inspecting.await else { return true };
         if is_attack {
             self.audit(it, rules);
         }
@@ -291,7 +291,7 @@ impl Firewall {
 }
 
 impl Inspection {
-    fn run(&self, excerpt: Option<&Excerpt>) -> Finding {
+    fn run(&self, excerpt: Option<&Excerpt>) -> RuleSetFinding {
         let request = crate::waf::Request {
             client: self.client,
             method: self.method.as_str(),
@@ -305,7 +305,7 @@ impl Inspection {
     }
 }
 
-impl HttpBody for Tee {
+impl HttpBody for InspectedBody {
     type Data = Bytes;
     type Error = axum::Error;
 

@@ -23,17 +23,17 @@ use tasks::Shared;
 use tokio::time::Instant;
 
 use crate::access::admit;
-use crate::backend::{Backend, Failure, Node, seconds};
+use crate::backend::{ForwardFailure, UpstreamBackend, UpstreamContext, seconds};
 use crate::balancer::NoServer;
-use crate::bodies::Upload;
+use crate::bodies::ProxyRequestBody;
 use crate::compression::Negotiation;
 use crate::edge_cache::{EdgeCache, site, streaming};
 use crate::firewall::Firewall;
 use crate::http_cache::{Body, Origin, OriginError};
 use crate::mirror::mirror;
-use crate::release::Choice;
+use crate::release::ReleaseChoice;
 use crate::revocation::Revocation;
-use crate::routes::{NoRoute, Route, Routes, host_name};
+use crate::routes::{CompiledProxyRoute, NoRoute, ProxyRoutingTable, host_name};
 use crate::tunnel::upgraded;
 use crate::{fields, headers, redirects, tunnel};
 
@@ -59,28 +59,28 @@ const LOOP: ProblemClass = ProblemClass { status: 508, code: "upstream_loop" };
 
 /// The upstreams of a node.
 pub(crate) struct ReverseProxy {
-    pub(crate) node: Arc<Node>,
+    pub(crate) node: Arc<UpstreamContext>,
     cache: Arc<EdgeCache>,
     issuers: Issuers,
     pub(crate) firewall: Firewall,
     /// Those of the settings.
-    fixed: Vec<Arc<Backend>>,
+    fixed: Vec<Arc<UpstreamBackend>>,
     /// Those of operators, by name.
-    backends: Shared<BTreeMap<String, Arc<Backend>>>,
-    routes: Shared<Routes>,
+    backends: Shared<BTreeMap<String, Arc<UpstreamBackend>>>,
+    routes: Shared<ProxyRoutingTable>,
 }
 
 impl ReverseProxy {
     pub(crate) fn new(
-        node: Arc<Node>,
+        node: Arc<UpstreamContext>,
         cache: Arc<EdgeCache>,
         issuers: Issuers,
         firewall: Firewall,
         fixed: Vec<SetUpstream>,
     ) -> Self {
         let fixed: Vec<_> =
-            fixed.into_iter().map(|it| Backend::new(it, Offset(0), &node, None)).collect();
-        let routes = Shared::new(Routes::of(fixed.iter()));
+            fixed.into_iter().map(|it| UpstreamBackend::new(it, Offset(0), &node, None)).collect();
+        let routes = Shared::new(ProxyRoutingTable::of(fixed.iter()));
         Self { node, cache, issuers, firewall, fixed, backends: Shared::default(), routes }
     }
 
@@ -96,7 +96,12 @@ impl ReverseProxy {
                     })
                     .next();
                 let new = || {
-                    Backend::new(upstream, revision, &self.node, before.get(&name).map(|it| &**it))
+                    UpstreamBackend::new(
+                        upstream,
+                        revision,
+                        &self.node,
+                        before.get(&name).map(|it| &**it),
+                    )
                 };
                 let backend = same.map_or_else(new, |it| it.1);
                 backends.insert(name, backend);
@@ -104,19 +109,19 @@ impl ReverseProxy {
             for replaced in before.values() {
                 replaced.trial.with(|it| it.is_over = true);
             }
-            let routes = Routes::of(backends.values().chain(&self.fixed));
+            let routes = ProxyRoutingTable::of(backends.values().chain(&self.fixed));
             self.routes.with(|it| *it = routes);
         });
     }
 
     /// The upstream of a name. One of operators comes before one of the settings.
-    pub(crate) fn backend(&self, name: &str) -> Option<Arc<Backend>> {
+    pub(crate) fn backend(&self, name: &str) -> Option<Arc<UpstreamBackend>> {
         let fixed = || self.fixed.iter().find(|it| it.upstream.name == name).cloned();
         self.backends.with(|it| it.get(name).cloned()).or_else(fixed)
     }
 
     /// All upstreams by name.
-    pub(crate) fn all_backends(&self) -> BTreeMap<String, Arc<Backend>> {
+    pub(crate) fn all_backends(&self) -> BTreeMap<String, Arc<UpstreamBackend>> {
         let fixed = self.fixed.iter().map(|it| (it.upstream.name.clone(), Arc::clone(it)));
         fixed.chain(self.backends.with(|it| it.clone())).collect()
     }
@@ -131,17 +136,17 @@ impl ReverseProxy {
     /// Gets the response through the cache.
     async fn fetch_cached(
         &self,
-        route: &Arc<Route>,
+        route: &Arc<CompiledProxyRoute>,
         request: &mut AdapterRequest,
         body: Body,
-        choice: Choice,
-    ) -> Result<Response<Body>, Failure> {
+        choice: ReleaseChoice,
+    ) -> Result<Response<Body>, ForwardFailure> {
         let failure = Arc::new(Shared::new(None));
         let (noted, route) = (Arc::clone(&failure), Arc::clone(route));
         let origin: Origin = Arc::new(move |request| {
             let noted = Arc::clone(&noted);
-            let note = move |it: Failure| {
-                let is_late = matches!(it, Failure::Server { is_timeout: true, .. });
+            let note = move |it: ForwardFailure| {
+                let is_late = matches!(it, ForwardFailure::Server { is_timeout: true, .. });
                 let error = if is_late {
                     OriginError::Late
                 } else {
@@ -161,7 +166,11 @@ impl ReverseProxy {
         // A request that has waited for the fetch of another one has no failure of its own.
         self.cache.serve_site(&site, request, &origin).await.map_err(|error| {
             let (why, is_timeout) = (error.to_string(), error == OriginError::Late);
-            failure.with(Option::take).unwrap_or(Failure::Server { why, is_sent: true, is_timeout })
+            failure.with(Option::take).unwrap_or(ForwardFailure::Server {
+                why,
+                is_sent: true,
+                is_timeout,
+            })
         })
     }
 }
@@ -200,7 +209,7 @@ pub(crate) async fn forward(
 /// Applies the guards of a route, and prepares the request for a server.
 async fn serve(
     proxy: &ReverseProxy,
-    route: &Arc<Route>,
+    route: &Arc<CompiledProxyRoute>,
     request: &mut AdapterRequest,
     mut body: AxumBody,
 ) -> Result<Response<AxumBody>, Problem> {
@@ -258,7 +267,7 @@ async fn serve(
 /// Gets the response from a server or the cache, and applies the rules of the route to it.
 async fn fetch(
     proxy: &ReverseProxy,
-    route: &Arc<Route>,
+    route: &Arc<CompiledProxyRoute>,
     request: &mut AdapterRequest,
     mut body: Body,
     revocation: &mut Revocation,
@@ -286,8 +295,8 @@ async fn fetch(
     headers::strip(response.headers_mut());
     if !route.rule.response_fields.is_empty() {
         let rewritten = Box::pin(fields::rewrite_response(&route.rule, response)).await;
-        response =
-            rewritten.map_err(|why| problem(Failure::Malformed(why), is_safe, route, trace))?;
+        response = rewritten
+            .map_err(|why| problem(ForwardFailure::Malformed(why), is_safe, route, trace))?;
     }
     headers::apply(response.headers_mut(), &route.rule.response_headers);
     *response.version_mut() = http::Version::HTTP_11;
@@ -340,50 +349,57 @@ fn check(request: &AdapterRequest) -> Result<(), Problem> {
 /// Sends a request to the version that was chosen. What a canary has not received goes to the stable version, and counts as an
 /// error of the canary.
 async fn send(
-    route: &Route,
+    route: &CompiledProxyRoute,
     head: &mut Parts,
     body: Body,
-    choice: Choice,
-) -> Result<Response<Body>, Failure> {
+    choice: ReleaseChoice,
+) -> Result<Response<Body>, ForwardFailure> {
     route.rewrite(&mut head.uri);
-    let (backend, upload) = (&route.backend, Upload::new(body));
+    let (backend, upload) = (&route.backend, ProxyRequestBody::new(body));
     let release = &backend.upstream.release;
     let began = release.canary.is_some().then(Instant::now);
     let mut canary = release.canary.as_ref().filter(|_| choice.is_canary);
     loop {
         let version = canary.map_or(&release.version, |it| &it.version);
         let result = backend.send(head, &upload, version, choice.selection).await;
-        if let Some(began) = began.filter(|_| !matches!(result, Err(Failure::Client))) {
+        if let Some(began) = began.filter(|_| !matches!(result, Err(ForwardFailure::Client))) {
             let is_error = !result.as_ref().is_ok_and(|it| !it.status().is_server_error());
             backend.judge(canary.is_some(), is_error, began.elapsed());
         }
-        let is_unsent =
-            matches!(result, Err(Failure::NoServer(_) | Failure::Server { is_sent: false, .. }));
+        let is_unsent = matches!(
+            result,
+            Err(ForwardFailure::NoServer(_) | ForwardFailure::Server { is_sent: false, .. })
+        );
         if !is_unsent || canary.take().is_none() {
             return result;
         }
     }
 }
 
-fn problem(failure: Failure, is_safe: bool, route: &Route, trace: Trace) -> Problem {
+fn problem(
+    failure: ForwardFailure,
+    is_safe: bool,
+    route: &CompiledProxyRoute,
+    trace: Trace,
+) -> Problem {
     let unknown = |status| {
         ProblemClass { status, ..OUTCOME_UNKNOWN }
             .because("The request was forwarded and got no response; it may have had its effect.")
     };
     let (why, is_sent, is_timeout) = match failure {
-        Failure::NoServer(NoServer::Unavailable) => {
+        ForwardFailure::NoServer(NoServer::Unavailable) => {
             return UNAVAILABLE.because("No server behind this host is up. Try again later.");
         }
-        Failure::NoServer(NoServer::Overloaded) => {
+        ForwardFailure::NoServer(NoServer::Overloaded) => {
             return OVERLOADED.because("The servers behind this host are busy. Try again later.");
         }
-        Failure::Client => return unknown(408),
-        Failure::Function(problem) => return problem,
-        Failure::Malformed(why) if is_safe => {
+        ForwardFailure::Client => return unknown(408),
+        ForwardFailure::Function(problem) => return problem,
+        ForwardFailure::Malformed(why) if is_safe => {
             return UNREACHABLE.because(format!("The response of the server is refused: {why}."));
         }
-        Failure::Malformed(why) => (why, true, false),
-        Failure::Server { why, is_sent, is_timeout } => (why, is_sent, is_timeout),
+        ForwardFailure::Malformed(why) => (why, true, false),
+        ForwardFailure::Server { why, is_sent, is_timeout } => (why, is_sent, is_timeout),
     };
     tracing::warn!(upstream = route.backend.upstream.name, why, %trace, "upstream failed");
     let class = if is_timeout { TIMEOUT } else { UNREACHABLE };

@@ -6,25 +6,25 @@ use axum::http::{Request, Response, Uri};
 use http_body_util::BodyExt;
 use tokio::time::timeout;
 
-use crate::backend::{Backend, Failure, seconds};
-use crate::bodies::Upload;
+use crate::backend::{ForwardFailure, UpstreamBackend, seconds};
+use crate::bodies::ProxyRequestBody;
 use crate::headers::REAL_IP;
 use crate::http_cache::Body;
 
-impl Backend {
+impl UpstreamBackend {
     pub(crate) async fn call_function(
         &self,
         function: &str,
         head: &Parts,
-        upload: Upload,
-    ) -> Result<Response<Body>, Failure> {
+        upload: ProxyRequestBody,
+    ) -> Result<Response<Body>, ForwardFailure> {
         let text = |name| head.headers.get(name).and_then(|it| it.to_str().ok());
         let url = Uri::builder()
             .scheme(text("x-forwarded-proto").unwrap_or("http"))
             .authority(text(HOST.as_str()).unwrap_or(&self.upstream.routes[0].host))
             .path_and_query(head.uri.path_and_query().map_or("/", |it| it.as_str()));
         let mut request = Request::new(upload.clone().boxed_unsync());
-        *request.uri_mut() = url.build().map_err(|it| Failure::Malformed(it.to_string()))?;
+        *request.uri_mut() = url.build().map_err(|it| ForwardFailure::Malformed(it.to_string()))?;
         (*request.method_mut(), *request.headers_mut()) =
             (head.method.clone(), head.headers.clone());
         // Code that was written for Workers trusts these headers.
@@ -41,10 +41,10 @@ impl Backend {
             let result = timeout(seconds(self.upstream.timeout_seconds), &mut response).await;
             let progress = upload.progress();
             match result {
-                Ok(Err(_)) if progress.is_broken => return Err(Failure::Client),
-                Ok(result) => return result.map_err(Failure::Function),
+                Ok(Err(_)) if progress.is_broken => return Err(ForwardFailure::Client),
+                Ok(result) => return result.map_err(ForwardFailure::Function),
                 Err(_) if progress.is_starved && progress.at == before => {
-                    return Err(Failure::Client);
+                    return Err(ForwardFailure::Client);
                 }
                 Err(_) => {}
             }

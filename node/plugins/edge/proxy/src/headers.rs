@@ -14,9 +14,9 @@ use edge::upstreams::api::{HeaderRule, IDENTITY_HEADERS};
 use gateway::middleware::{REQUEST_ID, propagate};
 use gateway::peer::Peer;
 
-use crate::access::{Identity, SECRET_PREFIX};
+use crate::access::{ProxyClientIdentity, SECRET_PREFIX};
 use crate::http_cache::rules::headers::{combined, members, remove_of_connection};
-use crate::routes::{Route, host_name};
+use crate::routes::{CompiledProxyRoute, host_name};
 
 /// What servers believe because the proxy says it. Many of them read `_` as `-`.
 const TRUSTED: [&str; 10] = [
@@ -82,10 +82,10 @@ pub(crate) fn strip(headers: &mut HeaderMap) {
 /// Makes the headers of a client those for a server.
 pub(crate) fn prepare(
     head: &mut Parts,
-    route: &Route,
+    route: &CompiledProxyRoute,
     peer: &Peer,
     trace: Trace,
-    identity: Identity,
+    identity: ProxyClientIdentity,
 ) {
     let headers = &mut head.headers;
     let takes_trailers =

@@ -9,53 +9,59 @@ use axum::http::{Request, Response};
 use http_body_util::BodyExt;
 use hyper::body::{Body as HttpBody, Bytes, Frame, SizeHint};
 
-use crate::backend::Backend;
-use crate::balancer::Selection;
-use crate::bodies::Upload;
+use crate::backend::UpstreamBackend;
+use crate::balancer::BalancingStrategy;
+use crate::bodies::ProxyRequestBody;
 use crate::http_cache::{Body, BodyError};
-use crate::routes::Route;
+use crate::routes::CompiledProxyRoute;
 
 /// Longest body that is mirrored, in bytes: it is held in memory.
 const BYTES_MAX: u64 = 64 * 1024;
 
 /// A body that fills the copy of its request.
-struct Tee {
+struct MirrorTee {
     body: Body,
     length: u64,
-    copy: Option<Mirrored>,
+    copy: Option<MirroredBody>,
 }
 
-struct Mirrored {
-    backend: Arc<Backend>,
-    selection: Selection,
+struct MirroredBody {
+    backend: Arc<UpstreamBackend>,
+    selection: BalancingStrategy,
     head: Parts,
     body: Vec<u8>,
 }
 
 /// Has a request copied, and returns the body for its own server.
-pub(crate) fn mirror(route: &Route, original: &Parts, body: Body, selection: Selection) -> Body {
+pub(crate) fn mirror(
+    route: &CompiledProxyRoute,
+    original: &Parts,
+    body: Body,
+    selection: BalancingStrategy,
+) -> Body {
     let Some(length) = body.size_hint().exact().filter(|it| *it <= BYTES_MAX) else { return body };
     // Without the extensions: nothing that the mirror says may reach the client.
     let mut head = Request::new(()).into_parts().0;
     (head.method, head.uri, head.headers) =
         (original.method.clone(), original.uri.clone(), original.headers.clone());
     route.rewrite(&mut head.uri);
-    let copy = Mirrored { backend: Arc::clone(&route.backend), selection, head, body: Vec::new() };
+    let copy =
+        MirroredBody { backend: Arc::clone(&route.backend), selection, head, body: Vec::new() };
     if length == 0 {
         copy.send();
         return body;
     }
-    Tee { body, length, copy: Some(copy) }.boxed_unsync()
+    MirrorTee { body, length, copy: Some(copy) }.boxed_unsync()
 }
 
-impl Mirrored {
+impl MirroredBody {
     /// Sends it in the background, and counts the status of its response.
     fn send(self) {
         let Self { backend, selection, head, body } = self;
         let node = Arc::clone(&backend.node);
         node.client.supervisor().spawn("proxy.mirrors", async move {
             let Some(mirror) = &backend.upstream.release.mirror else { return };
-            let upload = Upload::new(crate::http_cache::body(Bytes::from(body)));
+            let upload = ProxyRequestBody::new(crate::http_cache::body(Bytes::from(body)));
             let response = backend.send(&head, &upload, &mirror.version, selection).await;
             backend
                 .node
@@ -65,7 +71,7 @@ impl Mirrored {
     }
 }
 
-impl HttpBody for Tee {
+impl HttpBody for MirrorTee {
     type Data = Bytes;
     type Error = BodyError;
 

@@ -10,15 +10,15 @@ use jwt::Issuers;
 use outbound::Egress;
 use rustls::ClientConfig;
 
-use crate::backend::Node;
+use crate::backend::UpstreamContext;
 use crate::edge_cache::EdgeCache;
 use crate::figures::{CacheLine, metrics};
 use crate::firewall::{Firewall, load_rules};
 use crate::follower::follow;
 use crate::forward::{ReverseProxy, forward};
-use crate::settings::{GATEWAY, Settings};
-use crate::shared::{self, Server, SharedCache};
-use crate::{settings, tcp, traffic};
+use crate::settings::{self, GATEWAY, Settings};
+use crate::shared::{self, SharedCache, SharedCacheServer};
+use crate::{tcp, traffic};
 
 /// What metrics call requests to upstreams.
 const ROUTE: &str = "upstreams";
@@ -31,7 +31,7 @@ pub struct Proxy {
     tls: ClientConfig,
     rules: Option<Arc<crate::waf::Rules>>,
     /// That of the shared cache.
-    server: Option<Server>,
+    server: Option<SharedCacheServer>,
 }
 
 impl Part for Proxy {
@@ -40,7 +40,7 @@ impl Part for Proxy {
     fn read(config: &Config) -> Result<Self, SettingError> {
         let settings: Settings = GATEWAY.read(config)?;
         let (tls, rules) = (settings.trust()?, load_rules(&settings.waf_rules)?);
-        let (upstreams, server) = (settings::read(config)?, Server::read(config)?);
+        let (upstreams, server) = (settings::read(config)?, SharedCacheServer::read(config)?);
         Ok(Self { upstreams, settings, tls, rules, server })
     }
 
@@ -49,7 +49,7 @@ impl Part for Proxy {
         let shared = self.server.map(|it| Arc::new(SharedCache::open(it, node.secret, &client)));
         let cache = Arc::new(EdgeCache::open(node.config, &client, shared)?);
         let egress = Egress { context: client.router().peers().context().clone(), tls: self.tls };
-        let common = Node::new(client.clone(), &node.gateway.metrics, &egress);
+        let common = UpstreamContext::new(client.clone(), &node.gateway.metrics, &egress);
         let (issuers, firewall) =
             (Issuers::new(egress.client(None)), Firewall::new(self.rules, node));
         node.provide(common.functions.clone());

@@ -15,16 +15,16 @@ use outbound::{Connector, Egress, PoolOptions, UnixSocket};
 use tasks::{NodeContext, Shared};
 use tokio::time::{Instant, sleep};
 
-use crate::bodies::Upload;
+use crate::bodies::ProxyRequestBody;
 use crate::client::{SOCKET_ORIGIN, SendError, rebase};
 use crate::http_cache::{Body, BodyError};
-use crate::pooled::Pooled;
+use crate::pooled::PooledConnection;
 
 /// Interval at which idle connections are closed if they have expired, or if their server has closed them.
 const SWEEP_PERIOD: Duration = Duration::from_secs(1);
 
 /// The servers that have connections, by URL.
-type Servers = Arc<Shared<BTreeMap<String, Arc<Server>>>>;
+type Servers = Arc<Shared<BTreeMap<String, Arc<ServerConnections>>>>;
 
 /// Sends requests in HTTP/1.1. It has no more connections to a server than it had requests at once.
 pub(crate) struct Http1Pool {
@@ -34,7 +34,7 @@ pub(crate) struct Http1Pool {
     servers: Servers,
 }
 
-struct Server {
+struct ServerConnections {
     uri: Uri,
     socket: Option<UnixSocket>,
     /// For requests without a `Host`.
@@ -42,20 +42,20 @@ struct Server {
     context: NodeContext,
     idle_max: Duration,
     /// The one that was used last is taken first, so that surplus connections expire.
-    idle: Shared<Vec<(Pooled, Instant)>>,
+    idle: Shared<Vec<(PooledConnection, Instant)>>,
 }
 
 /// The body of a response, which drives its connection.
-struct Receiving {
+struct PooledResponseBody {
     /// It is dropped before the loan, so that hyper discards an unread rest or closes the connection.
     body: Incoming,
-    loan: Loan,
+    loan: ConnectionLoan,
 }
 
 /// Returns a connection to the pool when it is dropped.
-struct Loan {
-    pooled: Option<Pooled>,
-    server: Arc<Server>,
+struct ConnectionLoan {
+    pooled: Option<PooledConnection>,
+    server: Arc<ServerConnections>,
 }
 
 impl Http1Pool {
@@ -72,7 +72,7 @@ impl Http1Pool {
     pub(crate) async fn request(
         &self,
         url: &str,
-        mut request: Request<Upload>,
+        mut request: Request<ProxyRequestBody>,
     ) -> Result<Response<Body>, SendError> {
         let server = self.server(url).map_err(SendError::unsent)?;
         let prefix = server.uri.path().trim_end_matches('/');
@@ -100,7 +100,7 @@ impl Http1Pool {
         }
     }
 
-    fn server(&self, url: &str) -> Result<Arc<Server>, BodyError> {
+    fn server(&self, url: &str) -> Result<Arc<ServerConnections>, BodyError> {
         self.servers.with(|all| {
             if let Some(server) = all.get(url) {
                 return Ok(Arc::clone(server));
@@ -111,7 +111,7 @@ impl Http1Pool {
             let usual_port = if uri.scheme_str() == Some("https") { 443 } else { 80 };
             let port = uri.port_u16().filter(|it| *it != usual_port);
             let host = port.map_or_else(|| name.to_owned(), |port| format!("{name}:{port}"));
-            let server = Arc::new(Server {
+            let server = Arc::new(ServerConnections {
                 uri,
                 socket,
                 host: HeaderValue::try_from(host)?,
@@ -127,18 +127,18 @@ impl Http1Pool {
         })
     }
 
-    async fn connect(&self, server: &Server) -> Result<Pooled, BodyError> {
+    async fn connect(&self, server: &ServerConnections) -> Result<PooledConnection, BodyError> {
         if let Some(socket) = &server.socket {
             let stream = socket.connect().await?;
-            return Ok(Pooled::open(stream).await?);
+            return Ok(PooledConnection::open(stream).await?);
         }
         let stream = self.connector.connect(server.uri.clone()).await?;
-        Ok(Pooled::open(stream).await?)
+        Ok(PooledConnection::open(stream).await?)
     }
 }
 
-impl Server {
-    fn take(&self) -> Option<Pooled> {
+impl ServerConnections {
+    fn take(&self) -> Option<PooledConnection> {
         loop {
             let mut idle = self.idle.with(Vec::pop)?;
             if self.is_usable(&mut idle) {
@@ -147,7 +147,7 @@ impl Server {
         }
     }
 
-    fn is_usable(&self, (pooled, since): &mut (Pooled, Instant)) -> bool {
+    fn is_usable(&self, (pooled, since): &mut (PooledConnection, Instant)) -> bool {
         since.elapsed() < self.idle_max && pooled.is_ready()
     }
 }
@@ -155,17 +155,17 @@ impl Server {
 /// Ties a connection to the body of its response.
 fn receive(
     response: Response<Incoming>,
-    pooled: Pooled,
-    server: Arc<Server>,
-    upload: &Upload,
+    pooled: PooledConnection,
+    server: Arc<ServerConnections>,
+    upload: &ProxyRequestBody,
 ) -> Response<Body> {
     // An upload that is answered early, and an upgrade, have to go on whether or not the response is read.
     if !upload.has_ended() || response.status() == StatusCode::SWITCHING_PROTOCOLS {
         upload.set_connection(pooled.detach(&server.context));
         return response.map(|it| it.map_err(Into::into).boxed_unsync());
     }
-    let loan = Loan { pooled: Some(pooled), server };
-    response.map(|body| Receiving { body, loan }.boxed_unsync())
+    let loan = ConnectionLoan { pooled: Some(pooled), server };
+    response.map(|body| PooledResponseBody { body, loan }.boxed_unsync())
 }
 
 /// Closes idle connections, and ends when no server has a connection left.
@@ -189,7 +189,7 @@ async fn sweep(servers: Servers) {
     }
 }
 
-impl HttpBody for Receiving {
+impl HttpBody for PooledResponseBody {
     type Data = Bytes;
     type Error = BodyError;
 
@@ -211,7 +211,7 @@ impl HttpBody for Receiving {
     }
 }
 
-impl Drop for Loan {
+impl Drop for ConnectionLoan {
     fn drop(&mut self) {
         let Some(mut pooled) = self.pooled.take() else { return };
         if pooled.is_ready() {

@@ -15,30 +15,31 @@ use hyper::rt::{Read, Write};
 use tasks::NodeContext;
 use tokio::task::AbortHandle;
 
-use crate::bodies::Upload;
+use crate::bodies::ProxyRequestBody;
 
 /// Both halves of a connection.
-pub(crate) struct Pooled {
-    pub(crate) sender: SendRequest<Upload>,
+pub(crate) struct PooledConnection {
+    pub(crate) sender: SendRequest<ProxyRequestBody>,
     /// None once it has ended. Its errors reach the response or its body.
     connection: Option<BoxFuture<'static, hyper::Result<()>>>,
-    signal: Arc<Signal>,
+    signal: Arc<ConnectionWaker>,
     /// That of `signal`.
     waker: Waker,
 }
 
-struct Signal {
+struct ConnectionWaker {
     is_woken: AtomicBool,
     waiting: AtomicWaker,
 }
 
-impl Pooled {
+impl PooledConnection {
     pub(crate) async fn open<S>(stream: S) -> hyper::Result<Self>
     where
         S: Read + Write + Send + Unpin + 'static,
     {
-        let (sender, connection) = handshake::<S, Upload>(stream).await?;
-        let signal = Arc::new(Signal { is_woken: true.into(), waiting: AtomicWaker::new() });
+        let (sender, connection) = handshake::<S, ProxyRequestBody>(stream).await?;
+        let signal =
+            Arc::new(ConnectionWaker { is_woken: true.into(), waiting: AtomicWaker::new() });
         let waker = Waker::from(Arc::clone(&signal));
         Ok(Self { sender, connection: Some(Box::pin(connection.with_upgrades())), signal, waker })
     }
@@ -82,7 +83,7 @@ impl Pooled {
     }
 }
 
-impl Wake for Signal {
+impl Wake for ConnectionWaker {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }

@@ -12,7 +12,7 @@ use runtime::client::Client;
 use runtime::follow::Event;
 
 use crate::edge_cache::site;
-use crate::http_cache::{Cache, Purge};
+use crate::http_cache::{HttpCache, Purge};
 use crate::routes::host_name;
 use crate::shared::SharedCache;
 
@@ -22,7 +22,7 @@ const RETRY: Duration = Duration::from_millis(200);
 /// Drops what operators purge, until the node ends.
 ///
 /// The shared cache learns of a purge first, or a request in between would bring the response back from there.
-pub(crate) async fn follow(client: Client, cache: Cache, shared: Option<Arc<SharedCache>>) {
+pub(crate) async fn follow(client: Client, cache: HttpCache, shared: Option<Arc<SharedCache>>) {
     let context = client.router().peers().context().clone();
     let entity = Address { kind: PurgeLogs::TAG, key: PurgeLogId::ONLY.to_bytes() };
     let stream = StreamId { entity, stream: Purges::TAG };

@@ -9,8 +9,8 @@ use edge::upstreams::api::{AbortCanary, AbortReason, Balancing, ClientKey, IDENT
 use entity::operation::Request;
 use entity::{Caller, Command, Data, Release};
 
-use crate::backend::Backend;
-use crate::balancer::{Sample, Selection, Verdict, hash};
+use crate::backend::UpstreamBackend;
+use crate::balancer::{BalancingStrategy, CanarySample, CanaryVerdict, hash};
 use crate::follower::catalog;
 use crate::routes::has;
 
@@ -19,15 +19,15 @@ const STRIDE: u64 = 61;
 
 /// Where a request goes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Choice {
-    pub(crate) selection: Selection,
+pub(crate) struct ReleaseChoice {
+    pub(crate) selection: BalancingStrategy,
     pub(crate) is_canary: bool,
     pub(crate) is_mirrored: bool,
 }
 
-impl Backend {
+impl UpstreamBackend {
     /// Decides by the headers that the server will see.
-    pub(crate) fn choose(&self, headers: &HeaderMap) -> Choice {
+    pub(crate) fn choose(&self, headers: &HeaderMap) -> ReleaseChoice {
         let key = |key: &ClientKey| {
             let named = match key {
                 ClientKey::Address => None,
@@ -38,7 +38,7 @@ impl Backend {
         };
         let (release, selection) = (&self.upstream.release, self.selection(key));
         if release.canary.is_none() && release.mirror.is_none() {
-            return Choice { selection, is_canary: false, is_mirrored: false };
+            return ReleaseChoice { selection, is_canary: false, is_mirrored: false };
         }
         let turn = self.trial.with(|it| {
             it.requests += 1;
@@ -50,14 +50,14 @@ impl Backend {
                 || is_within(it.sticky.as_ref().map_or(turn, key), it.percent)
         });
         let is_mirrored = release.mirror.as_ref().is_some_and(|it| is_within(turn, it.percent));
-        Choice { selection, is_canary, is_mirrored }
+        ReleaseChoice { selection, is_canary, is_mirrored }
     }
 
-    pub(crate) fn selection(&self, key: impl Fn(&ClientKey) -> u64) -> Selection {
+    pub(crate) fn selection(&self, key: impl Fn(&ClientKey) -> u64) -> BalancingStrategy {
         match &self.upstream.balancing {
-            Balancing::RoundRobin => Selection::RoundRobin,
-            Balancing::LeastConnections => Selection::LeastConnections,
-            Balancing::Hash(by) => Selection::Hash(key(by)),
+            Balancing::RoundRobin => BalancingStrategy::RoundRobin,
+            Balancing::LeastConnections => BalancingStrategy::LeastConnections,
+            Balancing::Hash(by) => BalancingStrategy::Hash(key(by)),
         }
     }
 
@@ -65,12 +65,12 @@ impl Backend {
     pub(crate) fn judge(self: &Arc<Self>, is_canary: bool, is_error: bool, took: Duration) {
         let Some(canary) = &self.upstream.release.canary else { return };
         let sample =
-            Sample { is_canary, is_error, is_slow: took.as_millis() > canary.slow_ms.into() };
+            CanarySample { is_canary, is_error, is_slow: took.as_millis() > canary.slow_ms.into() };
         let reason =
             match self.trial.with(|it| it.analysis.observe(sample, canary.tolerance_percent)) {
                 None => return,
-                Some(Verdict::Errors) => AbortReason::Errors,
-                Some(Verdict::Latency) => AbortReason::Latency,
+                Some(CanaryVerdict::Errors) => AbortReason::Errors,
+                Some(CanaryVerdict::Latency) => AbortReason::Latency,
             };
         let abort =
             AbortCanary { name: self.upstream.name.clone(), revision: self.revision, reason };

@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, Method, Uri};
 use edge::upstreams::api::{HeaderMatch, ProxyRoute};
 use percent_encoding::percent_decode_str;
 
-use crate::backend::Backend;
+use crate::backend::UpstreamBackend;
 use crate::traffic::RouteMetrics;
 
 /// Where an authority validates a host by HTTP-01. Source: RFC 8555, 8.3.
@@ -16,12 +16,12 @@ const CHALLENGES: &str = "/.well-known/acme-challenge/";
 
 /// The routes of each host, in the order in which they are tried. The key of a wildcard lacks its star.
 #[derive(Default)]
-pub(crate) struct Routes(BTreeMap<String, Vec<Arc<Route>>>);
+pub(crate) struct ProxyRoutingTable(BTreeMap<String, Vec<Arc<CompiledProxyRoute>>>);
 
 /// A route with its upstream.
-pub(crate) struct Route {
+pub(crate) struct CompiledProxyRoute {
     pub(crate) rule: ProxyRoute,
-    pub(crate) backend: Arc<Backend>,
+    pub(crate) backend: Arc<UpstreamBackend>,
     /// What metrics call it.
     pub(crate) label: String,
     pub(crate) metrics: RouteMetrics,
@@ -36,7 +36,7 @@ pub(crate) enum NoRoute {
     Ambiguous,
 }
 
-impl Route {
+impl CompiledProxyRoute {
     /// Replaces the path of the route at the beginning of that of a request.
     pub(crate) fn rewrite(&self, uri: &mut Uri) {
         let Some(start) = &self.rule.rewrite else { return };
@@ -47,14 +47,14 @@ impl Route {
     }
 }
 
-impl Routes {
+impl ProxyRoutingTable {
     /// Of equal routes the earlier one counts.
-    pub(crate) fn of<'a>(backends: impl Iterator<Item = &'a Arc<Backend>>) -> Self {
+    pub(crate) fn of<'a>(backends: impl Iterator<Item = &'a Arc<UpstreamBackend>>) -> Self {
         let mut hosts = BTreeMap::<_, Vec<_>>::new();
         for backend in backends {
             for rule in &backend.upstream.routes {
                 let label = format!("{}{}", rule.host, rule.prefix());
-                let route = Route {
+                let route = CompiledProxyRoute {
                     rule: rule.clone(),
                     backend: Arc::clone(backend),
                     label,
@@ -84,7 +84,7 @@ impl Routes {
         method: &Method,
         path: &str,
         headers: &HeaderMap,
-    ) -> Result<&Arc<Route>, NoRoute> {
+    ) -> Result<&Arc<CompiledProxyRoute>, NoRoute> {
         let routes = self.of_host(&host_name(host)).filter(|_| path.starts_with('/'));
         let routes = routes.ok_or(NoRoute::Unknown)?;
         let first = |path: &str, is_equal: fn(&str, &str) -> bool| {
@@ -113,7 +113,7 @@ impl Routes {
     }
 
     /// A host with routes of its own does not fall back to a wildcard.
-    fn of_host(&self, host: &str) -> Option<&Vec<Arc<Route>>> {
+    fn of_host(&self, host: &str) -> Option<&Vec<Arc<CompiledProxyRoute>>> {
         let (label, domain) = host.split_at(host.find('.').unwrap_or(host.len()));
         let is_label = || label.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it));
         let found = self.0.get(host).or_else(|| self.0.get(domain).filter(|_| is_label()));

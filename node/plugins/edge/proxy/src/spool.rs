@@ -33,11 +33,11 @@ pub struct SpoolSpace {
     /// Bytes that stay free on its disk.
     pub free_bytes_min: u64,
     /// Shared by all bodies.
-    pub usage: Shared<Usage>,
+    pub usage: Shared<SpoolUsage>,
 }
 
 /// Blocks of a space.
-pub struct Usage {
+pub struct SpoolUsage {
     /// Those that no client holds.
     pub free_blocks: usize,
     /// Those of each client.
@@ -56,7 +56,7 @@ pub struct Spool {
 }
 
 /// A body that is read back, and knows its length.
-struct Replay {
+struct SpoolReplay {
     pieces: BoxStream<'static, io::Result<Vec<u8>>>,
     left_bytes: usize,
 }
@@ -65,7 +65,8 @@ impl SpoolSpace {
     pub(crate) fn new(config: &Config) -> Self {
         // Uploads are refused before the node counts its disk as nearly full.
         let free_bytes_min = (config.disk_free_min_mib << 20) / 8 * 9;
-        let usage = Shared::new(Usage { free_blocks: BLOCKS_MAX, held_blocks: BTreeMap::new() });
+        let usage =
+            Shared::new(SpoolUsage { free_blocks: BLOCKS_MAX, held_blocks: BTreeMap::new() });
         Self { folder: config.data.clone(), free_bytes_min, usage }
     }
 
@@ -118,7 +119,10 @@ impl Spool {
         let spool = Arc::new(self);
         let indexes = stream::iter(0..spool.block_count);
         let blocks = indexes.then(move |index| Arc::clone(&spool).read_block(index));
-        Body::new(Replay { pieces: blocks.chain(stream::iter([Ok(tail)])).boxed(), left_bytes })
+        Body::new(SpoolReplay {
+            pieces: blocks.chain(stream::iter([Ok(tail)])).boxed(),
+            left_bytes,
+        })
     }
 
     fn write_blocks(mut self) -> io::Result<Self> {
@@ -157,7 +161,7 @@ impl Drop for Spool {
     }
 }
 
-impl HttpBody for Replay {
+impl HttpBody for SpoolReplay {
     type Data = Bytes;
     type Error = io::Error;
 

@@ -19,14 +19,14 @@ use prometheus::{
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::backend::Backend;
+use crate::backend::UpstreamBackend;
 use crate::balancer::{ServerState, ServerStatus};
 use crate::firewall::WafFinding;
 use crate::forward::ReverseProxy;
-use crate::routes::Route;
+use crate::routes::CompiledProxyRoute;
 
 /// What is counted while requests are forwarded.
-pub(crate) struct Traffic {
+pub(crate) struct TrafficMetrics {
     requests: IntCounterVec,
     seconds: HistogramVec,
     retries: IntCounterVec,
@@ -80,7 +80,7 @@ struct RouteLine {
     seconds: f64,
 }
 
-impl Traffic {
+impl TrafficMetrics {
     pub(crate) fn new(metrics: &Metrics) -> Self {
         let counter = |name: &str, help: &str, labels: &[&str]| {
             let counter = IntCounterVec::new(Opts::new(name, help), labels).expect("sound names");
@@ -111,7 +111,7 @@ impl Traffic {
         }
     }
 
-    pub(crate) fn served(&self, route: &Route, status: u16, took: Duration) {
+    pub(crate) fn served(&self, route: &CompiledProxyRoute, status: u16, took: Duration) {
         let (upstream, label) = (&*route.backend.upstream.name, &*route.label);
         if status != 200 {
             return self.answered(upstream, label, status, took);
@@ -163,7 +163,7 @@ fn health(proxy: &ReverseProxy, name: &str) -> Result<UpstreamHealth, Problem> {
     Ok(UpstreamHealth { revision: backend.revision, servers: servers(&backend) })
 }
 
-fn servers(backend: &Backend) -> Vec<ServerHealth> {
+fn servers(backend: &UpstreamBackend) -> Vec<ServerHealth> {
     let show = |ServerStatus { url, state, requests }| ServerHealth {
         url: String::from(&*url),
         state: state_name(state),
@@ -174,7 +174,7 @@ fn servers(backend: &Backend) -> Vec<ServerHealth> {
 
 fn figures(proxy: &ReverseProxy) -> GatewayLine {
     let mut routes = BTreeMap::<String, BTreeMap<String, RouteLine>>::new();
-    let Traffic { requests, seconds, .. } = &proxy.node.traffic;
+    let TrafficMetrics { requests, seconds, .. } = &proxy.node.traffic;
     for metric in requests.collect().iter().flat_map(MetricFamily::get_metric) {
         let label = |name| {
             metric.get_label().iter().find(|it| it.name() == name).map_or("", |it| it.value())
@@ -187,7 +187,7 @@ fn figures(proxy: &ReverseProxy) -> GatewayLine {
         line.errors += if label("status").starts_with('5') { count } else { 0 };
         line.seconds = seconds.with_label_values(&[upstream, route]).get_sample_sum();
     }
-    let line = |(name, backend): (String, Arc<Backend>)| UpstreamLine {
+    let line = |(name, backend): (String, Arc<UpstreamBackend>)| UpstreamLine {
         routes: routes.remove(&name).unwrap_or_default(),
         servers: servers(&backend),
         name,

@@ -83,7 +83,7 @@ pub(crate) fn worker(objects: ObjectClient) -> Worker {
 }
 
 /// A check that is under way.
-struct Check<'a> {
+struct BlobCheck<'a> {
     objects: &'a ObjectClient,
     /// Counts the days.
     round: u64,
@@ -95,7 +95,7 @@ async fn check(objects: &ObjectClient) -> Result<(), Failure> {
     let now = Duration::from_micros(objects.client().now().0);
     let round = now.as_secs() / YOUNG.as_secs();
     let (report, space) = Default::default();
-    let mut check = Check { objects, round, report, space };
+    let mut check = BlobCheck { objects, round, report, space };
     let mut found = pin!(pages(objects.store().list(now)));
     while let Some(page) = found.try_next().await? {
         check.check_page(page, COMPARED_ONE_OF).await?;
@@ -111,7 +111,7 @@ async fn check(objects: &ObjectClient) -> Result<(), Failure> {
     check.end().await
 }
 
-impl Check<'_> {
+impl BlobCheck<'_> {
     /// Checks some blobs of one account.
     async fn check_page(&mut self, page: Vec<FoundBlob>, one_of: u64) -> Result<(), Failure> {
         let Self { objects, round, report, space } = self;

@@ -17,7 +17,7 @@ use futures::TryStreamExt;
 use gateway::job_runner::{Failure, Job, Worker};
 use tokio::time::{Instant, sleep};
 
-use crate::stores::Stores;
+use crate::stores::NodeBlobStores;
 use crate::tiering::forget_reads;
 
 /// Storages whose blobs are removed at once by a node.
@@ -72,7 +72,7 @@ fn names(storage: StorageId, blobs: &[BlobId]) -> Vec<BlobName> {
 }
 
 /// Collects early while the disk of this node is nearly full, for as long as the node runs.
-pub(crate) async fn make_room(stores: &Stores) {
+pub(crate) async fn make_room(stores: &NodeBlobStores) {
     let mut forgotten = None;
     loop {
         let began = Instant::now();
@@ -87,7 +87,7 @@ pub(crate) async fn make_room(stores: &Stores) {
 type Forgotten = Option<(StorageId, Vec<BlobId>)>;
 
 /// Collects for the accounts that have copies here, until there is room.
-async fn collect_held(stores: &Stores, forgotten: &mut Forgotten) -> Result<(), Failure> {
+async fn collect_held(stores: &NodeBlobStores, forgotten: &mut Forgotten) -> Result<(), Failure> {
     let (objects, client) = (&stores.objects, stores.client());
     remove_forgotten(objects, forgotten).await?;
     // A backup may still have to copy a blob that was deleted after its cut.

@@ -6,13 +6,13 @@ use std::time::Duration;
 use blobs::BlobSource;
 use tokio::time::sleep;
 
-use crate::stores::Stores;
+use crate::stores::NodeBlobStores;
 
 /// Interval between two looks at the blobs that reads have missed.
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// Keeps the list of lost blobs for the node's report. One leaves it when it is deleted, or is there again.
-pub(crate) async fn watch(stores: &Stores, source: BlobSource) {
+pub(crate) async fn watch(stores: &NodeBlobStores, source: BlobSource) {
     let BlobSource { store, is_referenced } = source;
     loop {
         sleep(PERIOD).await;

@@ -2,23 +2,23 @@
 
 use std::time::Duration;
 
-use blobs::switch::Side;
+use blobs::switch::StoreSide;
 use cluster::meta::api::BlobStores;
 use futures::TryStreamExt;
 use runtime::report::BlobReport;
 
-use crate::stores::{NODES, Stores};
+use crate::stores::{NODES, NodeBlobStores};
 
 /// Blobs that move at once.
 const AT_ONCE: usize = 4;
 
-impl Stores {
+impl NodeBlobStores {
     /// Moves blobs if that is this node's task, until all have moved or the cluster decides otherwise. Returns whether
     /// none is left.
     pub(crate) async fn move_some(&self, stores: BlobStores) -> Result<bool, String> {
         let (from, place) = match stores.previous {
-            Some(place) if stores.current == NODES => (Side::Place, place),
-            Some(_) | None => (Side::Nodes, stores.current),
+            Some(place) if stores.current == NODES => (StoreSide::Place, place),
+            Some(_) | None => (StoreSide::Nodes, stores.current),
         };
         let reports = self.client().node().rpc().gather::<BlobReport>(BlobReport::SERVICE).await;
         let is_agreed = reports

@@ -4,10 +4,10 @@ use std::future::ready;
 use std::sync::Arc;
 
 use base::accounts::api::UserId;
-use blob_store::replication::{Replicas, Setup};
+use blob_store::replication::{BlobReplicasConfig, Replicas};
 use blobs::reads::note_reads;
 use blobs::settings::SECTION;
-use blobs::switch::Switch;
+use blobs::switch::StoreSwitch;
 use blobs::{BlobReadiness, BlobSource, BlobStore, ObjectClient, Settings};
 use boot::world;
 use config::{Config, Section, SettingError};
@@ -19,7 +19,7 @@ use runtime::report::BlobReport;
 use tasks::{Offload, Priority};
 
 use crate::check::{self, ask_for_checks};
-use crate::stores::Stores;
+use crate::stores::NodeBlobStores;
 use crate::{collector, lost, routes, tiering};
 
 /// Most threads that wait for the disk on behalf of blobs. Raft has others.
@@ -41,7 +41,7 @@ impl Part for Storage {
         let (place, cold) = self.0.open(&folder)?;
         let peers = client.router().peers();
         let failed = |error| OpenError::Io(folder.display().to_string(), error);
-        let replicas = Replicas::open(Setup {
+        let replicas = Replicas::open(BlobReplicasConfig {
             folder: folder.join(format!("{BLOB_COPIES_FOLDER}{}", peers.me().0)),
             cluster: Box::new(client.clone()),
             context: peers.context().clone(),
@@ -49,13 +49,15 @@ impl Part for Storage {
             repair_bytes_per_second: self.0.repair_bytes_per_second,
         });
         let replicas = replicas.map_err(failed)?;
-        let switch =
-            Switch::new(BlobStore::new(Arc::new(replicas.clone()), &replicas.to_string()), place);
+        let switch = StoreSwitch::new(
+            BlobStore::new(Arc::new(replicas.clone()), &replicas.to_string()),
+            place,
+        );
         let store = BlobStore::new(Arc::new(switch.clone()), &switch.to_string());
         let store = cold.into_iter().fold(store, BlobStore::with_cold);
         let objects = ObjectClient::new(client, store, Arc::new(world::id))
             .with_upload_memory(node.config.memory_shares().uploads_mib, folder);
-        let stores = Arc::new(Stores::new(objects.clone(), replicas, switch, self.0));
+        let stores = Arc::new(NodeBlobStores::new(objects.clone(), replicas, switch, self.0));
         supervise(&stores);
         routes::add(node, &stores);
         node.workers.extend(
@@ -81,11 +83,11 @@ fn source(objects: ObjectClient) -> BlobSource {
     }
 }
 
-fn supervise(stores: &Arc<Stores>) {
+fn supervise(stores: &Arc<NodeBlobStores>) {
     fn keep<F: Future<Output = ()> + Send + 'static>(
-        stores: &Arc<Stores>,
+        stores: &Arc<NodeBlobStores>,
         name: &'static str,
-        work: fn(Arc<Stores>) -> F,
+        work: fn(Arc<NodeBlobStores>) -> F,
     ) {
         let kept = Arc::clone(stores);
         stores.client().supervisor().keep(name, move || work(Arc::clone(&kept)));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blobs::client::STORE_FAILED;
-use blobs::switch::Side;
+use blobs::switch::StoreSide;
 use cluster::meta::api::{BlobStores, MoveError, SetBlobStores};
 use entity::{Method, Permission, Problem, ProblemClass, Refusal, data};
 use gateway::action::{Action, Nothing, change_meta};
@@ -13,7 +13,7 @@ use gateway::problem::NOT_READY;
 use prometheus::{Gauge, Registry};
 use runtime::report::{BlobCopies, BlobReport};
 
-use crate::stores::{NODES, Stores};
+use crate::stores::{NODES, NodeBlobStores};
 
 const PATH: &str = "/v2/operator/blob-store/location";
 
@@ -75,7 +75,7 @@ struct NodeBlobs {
     report: Option<BlobReport>,
 }
 
-pub(crate) fn add(node: &mut Mount<'_>, stores: &Arc<Stores>) {
+pub(crate) fn add(node: &mut Mount<'_>, stores: &Arc<NodeBlobStores>) {
     let summary = "Shows where blobs are kept, the copies on each node, and what has too few.";
     let show = Action {
         name: "ReadBlobLocation",
@@ -108,7 +108,7 @@ pub(crate) fn add(node: &mut Mount<'_>, stores: &Arc<Stores>) {
     });
 }
 
-impl Stores {
+impl NodeBlobStores {
     fn known_stores(&self) -> Result<BlobStores, Problem> {
         self.in_use().ok_or_else(|| {
             NOT_READY.because("This node does not know the blob store of its cluster yet.")
@@ -190,7 +190,7 @@ impl Stores {
 
     /// Refuses a place with blobs: they are those of another cluster, and the daily check would remove them.
     async fn check_empty(&self) -> Result<(), Problem> {
-        let place = self.switch.store(Side::Place);
+        let place = self.switch.store(StoreSide::Place);
         match self.has_blobs().await {
             Ok(false) => Ok(()),
             Ok(true) => {

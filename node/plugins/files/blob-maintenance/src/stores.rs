@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use blob_store::replication::Replicas;
 use blobs::cold::ColdAgreement;
-use blobs::switch::{Route, Side, Switch};
+use blobs::switch::{Route, StoreSide, StoreSwitch};
 use blobs::{BlobName, BlobStore, ObjectClient, Settings};
 use boot::assembly::die;
 use cluster::meta::api::{BlobStores, SetBlobStores};
@@ -34,16 +34,16 @@ const WARNING_PERIOD: Duration = Duration::from_secs(30);
 /// Poll interval for the store that the cluster uses, and for the progress of a move.
 const PERIOD: Duration = Duration::from_secs(1);
 
-pub(crate) struct Stores {
+pub(crate) struct NodeBlobStores {
     pub(crate) objects: ObjectClient,
     pub(crate) replicas: Replicas,
-    pub(crate) switch: Switch,
+    pub(crate) switch: StoreSwitch,
     pub(crate) settings: Settings,
-    pub(crate) known: Shared<Known>,
+    pub(crate) known: Shared<KnownStoreChoice>,
 }
 
 #[derive(Default)]
-pub(crate) struct Known {
+pub(crate) struct KnownStoreChoice {
     /// The store that the cluster began with.
     pub(crate) first: Option<Id>,
     pub(crate) report: BlobReport,
@@ -51,11 +51,11 @@ pub(crate) struct Known {
     pub(crate) lost: BTreeSet<BlobName>,
 }
 
-impl Stores {
+impl NodeBlobStores {
     pub(crate) fn new(
         objects: ObjectClient,
         replicas: Replicas,
-        switch: Switch,
+        switch: StoreSwitch,
         settings: Settings,
     ) -> Self {
         Self { objects, replicas, switch, settings, known: Shared::default() }
@@ -102,8 +102,8 @@ impl Stores {
         loop {
             rosters.mark_unchanged();
             let stores = self.in_use().expect("one is registered");
-            let to = if stores.current == NODES { Side::Nodes } else { Side::Place };
-            let is_known = to == Side::Nodes || stores.current == place;
+            let to = if stores.current == NODES { StoreSide::Nodes } else { StoreSide::Place };
+            let is_known = to == StoreSide::Nodes || stores.current == place;
             let is_moving =
                 is_known && stores.previous.is_some_and(|it| it == NODES || it == place);
             self.objects.set_shared(is_known && cold.is_none_or(|it| it == ColdAgreement::Same));
@@ -134,10 +134,10 @@ impl Stores {
         let (roster, me) = (self.client().router().roster(), self.client().router().peers().me());
         // An older roster may name a store that was given up before this node joined.
         roster.nodes.get(&me).ok_or("this node has not heard that it has joined")?;
-        let place = self.switch.store(Side::Place).identify(self.objects.id()).await;
+        let place = self.switch.store(StoreSide::Place).identify(self.objects.id()).await;
         let place = place.map_err(|it| it.to_string())?;
         if self.settings.place.is_set() {
-            self.check_unused(self.switch.store(Side::Place), "place").await?;
+            self.check_unused(self.switch.store(StoreSide::Place), "place").await?;
         }
         if let Some(cold) = self.objects.store().cold() {
             self.check_unused(&cold.store, "cold_place").await?;
@@ -176,12 +176,12 @@ impl Stores {
     }
 
     pub(crate) async fn has_blobs(&self) -> io::Result<bool> {
-        Ok(self.switch.store(Side::Place).list(Duration::ZERO).try_next().await?.is_some())
+        Ok(self.switch.store(StoreSide::Place).list(Duration::ZERO).try_next().await?.is_some())
     }
 
     /// Says so if the settings name another store than the cluster uses. A node whose `place` is of no use does not run.
-    fn tell(&self, to: Side, is_known: bool) {
-        let place = self.switch.store(Side::Place);
+    fn tell(&self, to: StoreSide, is_known: bool) {
+        let place = self.switch.store(StoreSide::Place);
         if !is_known {
             let why = format!(
                 "blob_store_not_shared: {place} is not the blob store that the other nodes use. Set `place` in the section [blobs] as they have it."
@@ -190,7 +190,7 @@ impl Stores {
                 die(&why);
             }
             tracing::warn!("{why}");
-        } else if to == Side::Nodes && self.settings.place.is_set() {
+        } else if to == StoreSide::Nodes && self.settings.place.is_set() {
             tracing::warn!(%place, "`place` takes no blobs until `roost blobs move place`");
         }
     }

@@ -24,8 +24,9 @@ pub async fn stored(
     range: Range<u64>,
 ) -> io::Result<ByteStream> {
     let bytes = open(store, name, range.clone()).await?;
-    let resuming = Resuming { store: store.clone(), name, range, bytes, has_progressed: false };
-    Ok(stream::try_unfold(resuming, Resuming::next).boxed())
+    let resuming =
+        ResumableRead { store: store.clone(), name, range, bytes, has_progressed: false };
+    Ok(stream::try_unfold(resuming, ResumableRead::next).boxed())
 }
 
 async fn open(store: &BlobStore, name: BlobName, range: Range<u64>) -> io::Result<ByteStream> {
@@ -40,7 +41,7 @@ async fn open(store: &BlobStore, name: BlobName, range: Range<u64>) -> io::Resul
 
 /// A read that asks for the rest when its request breaks off. A request to S3 has a deadline, and a client may read
 /// for much longer.
-struct Resuming {
+struct ResumableRead {
     store: BlobStore,
     name: BlobName,
     /// What has not come yet.
@@ -50,7 +51,7 @@ struct Resuming {
     has_progressed: bool,
 }
 
-impl Resuming {
+impl ResumableRead {
     async fn next(mut self) -> io::Result<Option<(Bytes, Self)>> {
         while !self.range.is_empty() {
             match self.bytes.try_next().await {

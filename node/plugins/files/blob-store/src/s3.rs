@@ -18,10 +18,10 @@ use object_store::{Certificate, ClientOptions};
 use rustls::crypto::ring::default_provider;
 use webpki_root_certs::TLS_SERVER_ROOT_CERTS;
 
-use crate::settings::{Checksum, Encryption, Place, S3Options};
+use crate::settings::{BlobStoreLocation, Checksum, Encryption, S3Options};
 use crate::store::BlobStore;
 
-impl Place {
+impl BlobStoreLocation {
     pub(crate) fn open_s3(
         &self,
         place: &str,
@@ -188,7 +188,7 @@ mod tests {
 
     use entity::Id;
     use futures::TryStreamExt;
-    use tasks::{Drift, NodeContext, Shared};
+    use tasks::{ClockDrift, NodeContext, Shared};
     use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
     use tokio::net::{TcpListener, TcpStream};
 
@@ -277,13 +277,14 @@ mod tests {
             .with_region("eu-north-1")
             .with_sse_kms_encryption("inherited")
             .with_metadata_endpoint(&endpoint);
-        let store = Place { endpoint, s3, ..Place::default() }.open_s3("bucket", &environment);
+        let store = BlobStoreLocation { endpoint, s3, ..BlobStoreLocation::default() }
+            .open_s3("bucket", &environment);
         (store.unwrap(), service)
     }
 
     #[tokio::test]
     async fn the_id_of_a_store_stays_where_conditions_are_ignored() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (store, service) = store(&context, S3Options::default()).await;
         assert_eq!(store.identify(Id(7)).await.unwrap(), Id(7));
         assert_eq!(store.identify(Id(8)).await.unwrap(), Id(7));
@@ -296,7 +297,7 @@ mod tests {
 
     #[tokio::test]
     async fn uploads_have_the_headers_of_the_settings_or_else_of_the_environment() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let headers =
             ["checksum-sha256: ", "encryption: aws:kms", "key-id: inherited", "encryption: aes256"];
         let cases = [
@@ -334,7 +335,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_read_goes_on_where_it_broke_off_and_a_removal_is_a_plain_delete() {
-        let context = NodeContext::new(1, Drift::default());
+        let context = NodeContext::new(1, ClockDrift::default());
         let (store, service) = store(&context, S3Options::default()).await;
         let (path, bytes): (_, Vec<u8>) = (format!("/bucket/{}", NAME.path()), (0..70).collect());
         service.with(|it| it.objects.insert(path.to_lowercase(), bytes.clone()));

@@ -8,7 +8,7 @@ use std::time::Duration;
 use config::{Config, Section, SettingError};
 use serde::Deserialize;
 
-use crate::cold::Cold;
+use crate::cold::ColdStorage;
 use crate::store::BlobStore;
 
 /// Where these settings are.
@@ -32,9 +32,9 @@ const DAY: Duration = Duration::from_hours(24);
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Settings {
     /// Where blobs are.
-    pub place: Place,
+    pub place: BlobStoreLocation,
     /// Cold storage. Its settings begin with `cold_`.
-    pub cold: Place,
+    pub cold: BlobStoreLocation,
     /// Blobs that were not read for so long go there: `cold_after_days`.
     pub cold_after: Duration,
     /// Most bytes that a node repairs or moves in a second: `repair_mib_per_second`.
@@ -43,7 +43,7 @@ pub struct Settings {
 
 /// Where blobs are. Empty texts are not set.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Place {
+pub struct BlobStoreLocation {
     /// A folder, or `s3://bucket/prefix`.
     pub place: String,
     /// The URL of the S3 service, if it is not that of Amazon.
@@ -123,7 +123,7 @@ impl Settings {
             );
         }
         let rate = it.repair_mib_per_second.map_or(REPAIR_MIB_PER_SECOND, NonZero::get);
-        let cold = Place {
+        let cold = BlobStoreLocation {
             place: it.cold_place,
             endpoint: it.cold_endpoint,
             region: it.cold_region,
@@ -132,7 +132,14 @@ impl Settings {
             s3: it.cold_s3,
         };
         let Written { place, endpoint, region, access_key_id, secret_access_key_file, s3, .. } = it;
-        let place = Place { place, endpoint, region, access_key_id, secret_access_key_file, s3 };
+        let place = BlobStoreLocation {
+            place,
+            endpoint,
+            region,
+            access_key_id,
+            secret_access_key_file,
+            s3,
+        };
         Ok(Self {
             place,
             cold,
@@ -151,15 +158,16 @@ impl Settings {
     /// # Errors
     ///
     /// They cannot be used as they are set.
-    pub fn open(&self, folder: &Path) -> Result<(BlobStore, Option<Cold>), SettingError> {
-        let open =
-            |it: &Place| it.open(folder).map_err(|why| SECTION.refuse(format!("place: {why}")));
+    pub fn open(&self, folder: &Path) -> Result<(BlobStore, Option<ColdStorage>), SettingError> {
+        let open = |it: &BlobStoreLocation| {
+            it.open(folder).map_err(|why| SECTION.refuse(format!("place: {why}")))
+        };
         let cold = self.cold.is_set().then(|| open(&self.cold)).transpose()?;
-        Ok((open(&self.place)?, cold.map(|store| Cold { store, after: self.cold_after })))
+        Ok((open(&self.place)?, cold.map(|store| ColdStorage { store, after: self.cold_after })))
     }
 }
 
-impl Place {
+impl BlobStoreLocation {
     /// Whether an operator has named it.
     pub fn is_set(&self) -> bool {
         !self.place.is_empty()
@@ -207,7 +215,8 @@ mod tests {
     fn settings_are_checked() {
         let read =
             |name: &str, value: &str| Settings::read(&Config::default().with("blobs", name, value));
-        let place = |it: &str| Place { place: it.to_owned(), ..Place::default() };
+        let place =
+            |it: &str| BlobStoreLocation { place: it.to_owned(), ..BlobStoreLocation::default() };
         assert_eq!(read("place", "x").unwrap().place, place("x"));
         assert_eq!(read("cold_place", "x").unwrap().cold, place("x"));
         assert_eq!(read("cold_after_days", "8").unwrap().cold_after, DAY * 8);

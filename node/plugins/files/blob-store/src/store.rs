@@ -1,11 +1,10 @@
 //! Blob store: immutable bytes under the ids of an account and a blob.
 
 use std::collections::BTreeSet;
-use std::fmt;
-use std::io;
 use std::path::Path as FolderPath;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use entity::Id;
@@ -16,7 +15,7 @@ use object_store::prefix::PrefixStore;
 use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
 use tokio::sync::watch;
 
-use crate::cold::Cold;
+use crate::cold::ColdStorage;
 
 /// Bytes as they come.
 pub type ByteStream = BoxStream<'static, io::Result<Bytes>>;
@@ -34,7 +33,7 @@ const ROOT: &str = "blobs";
 #[derive(Clone)]
 pub struct BlobStore {
     pub(crate) store: Arc<dyn ObjectStore>,
-    cold: Option<Arc<Cold>>,
+    cold: Option<Arc<ColdStorage>>,
     what: Arc<str>,
     missed: watch::Sender<BTreeSet<BlobName>>,
 }
@@ -119,7 +118,7 @@ impl BlobStore {
 
     /// Adds cold storage.
     #[must_use]
-    pub fn with_cold(self, cold: Cold) -> Self {
+    pub fn with_cold(self, cold: ColdStorage) -> Self {
         Self { cold: Some(Arc::new(cold)), ..self }
     }
 
@@ -135,7 +134,7 @@ impl BlobStore {
     }
 
     /// Its cold storage.
-    pub fn cold(&self) -> Option<&Cold> {
+    pub fn cold(&self) -> Option<&ColdStorage> {
         self.cold.as_deref()
     }
 

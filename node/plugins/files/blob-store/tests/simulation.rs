@@ -8,19 +8,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use blob_store::replication::cluster::{Cluster, View};
-use blob_store::replication::{Replicas, Setup};
+use blob_store::replication::cluster::{BlobCluster, MembershipView};
+use blob_store::replication::{BlobReplicasConfig, Replicas};
 use bytes::Bytes;
 use cluster::meta::api::Drain;
-use cluster::meta::{NodeRecord, Roster};
+use cluster::meta::{ClusterMetadata, NodeRecord};
 use cluster::transport::NodeId;
 use entity::Time;
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt};
-use probe::{Mutant, Setting, assert_kills};
-use tasks::{Drift, NodeContext, Offload, Shared};
+use probe::{Mutant, ProbeConfig, assert_kills};
+use tasks::{ClockDrift, NodeContext, Offload, Shared};
 use testkit::by_day_or_night;
 use tokio::time::{sleep, timeout};
 
@@ -42,7 +42,7 @@ struct World {
 struct State {
     running: BTreeMap<u32, (Replicas, NodeContext)>,
     /// What each node believes.
-    rosters: BTreeMap<u32, Arc<Roster>>,
+    rosters: BTreeMap<u32, Arc<ClusterMetadata>>,
     full: BTreeSet<u32>,
     zones: BTreeMap<u32, String>,
     /// Of 100 messages.
@@ -51,12 +51,12 @@ struct State {
 
 struct Port(Arc<World>, u32);
 
-impl Cluster for Port {
-    fn view(&self) -> View {
+impl BlobCluster for Port {
+    fn view(&self) -> MembershipView {
         self.0.state.with(|state| {
             let roster = Arc::clone(&state.rosters[&self.1]);
             let down = roster.nodes.keys().filter(|it| !state.running.contains_key(&it.0));
-            View {
+            MembershipView {
                 me: NodeId(self.1),
                 down: down.copied().collect(),
                 roster,
@@ -99,7 +99,7 @@ impl World {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("replicas").join(name);
         // What an earlier run left is of no use.
         fs::remove_dir_all(&folder).ok();
-        let chance = NodeContext::new(seed, Drift::default());
+        let chance = NodeContext::new(seed, ClockDrift::default());
         let world = Arc::new(Self { folder, chance, state: Shared::default() });
         for node in (1..).take(weights.len()) {
             world.tell(node, copies, weights);
@@ -113,7 +113,7 @@ impl World {
     }
 
     fn tell(&self, node: u32, copies: u8, weights: &[u32]) {
-        let mut roster = Roster::default();
+        let mut roster = ClusterMetadata::default();
         let release = entity::Release::NEWEST.0;
         (roster.cluster.copies, roster.cluster.release) = (copies, release);
         for (number, &weight) in (1..).zip(weights) {
@@ -127,8 +127,8 @@ impl World {
 
     fn start(self: &Arc<Self>, node: u32) {
         self.kill(node);
-        let context = NodeContext::new(self.draw(u64::MAX), Drift::default());
-        let setup = Setup {
+        let context = NodeContext::new(self.draw(u64::MAX), ClockDrift::default());
+        let setup = BlobReplicasConfig {
             folder: self.folder.join(node.to_string()),
             cluster: Box::new(Port(Arc::clone(self), node)),
             context: context.clone(),
@@ -353,7 +353,7 @@ async fn a_new_node_waits_for_missing_copies_on_any_node_but_not_for_moves() {
     sleep(60 * SECOND).await;
     assert!(world.store(5).shortage().is_some(), "nobody knows yet that the disk is lost");
     // The meta group forgets a replaced node once it holds no shard.
-    let forget = |it: &mut Arc<Roster>| drop(Arc::make_mut(it).nodes.remove(&NodeId(4)));
+    let forget = |it: &mut Arc<ClusterMetadata>| drop(Arc::make_mut(it).nodes.remove(&NodeId(4)));
     world.state.with(|it| it.rosters.values_mut().for_each(forget));
     world.wait_until_ready(5).await;
     assert!((0..12).all(|it| world.copies(it).len() >= 3));
@@ -585,7 +585,7 @@ async fn the_simulation_detects_every_mutant() {
         (Mutant::BlobRemovedEarly, Wrong::CopyLost),
         (Mutant::BlobUnverified, Wrong::OtherBytes),
     ] {
-        let _in_force = Setting { mutant: Some(mutant), ..Setting::default() }.enforce();
+        let _in_force = ProbeConfig { mutant: Some(mutant), ..ProbeConfig::default() }.enforce();
         for seed in 0..SEEDS_AT_NIGHT {
             if run("mutants", seed).await == Err(expected) {
                 continue 'mutants;

@@ -1,12 +1,11 @@
 //! Object client: stores bytes, then commits the object that names them.
 
 use std::error::Error;
-use std::fmt;
-use std::io;
 use std::iter::successors;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::{fmt, io};
 
 use bytes::Bytes;
 use cluster::request::{Failure, Trace};
@@ -48,7 +47,7 @@ pub struct ObjectClient {
 
 /// Content that has been stored, and that no object names yet.
 #[derive(Debug)]
-pub struct Received {
+pub struct StoredContent {
     /// What a command takes.
     pub body: NewBody,
     /// How many bytes there are.
@@ -176,7 +175,7 @@ impl ObjectClient {
         owner: StorageId,
         body: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
         inspect: &mut (dyn FnMut(&Bytes) + Send),
-    ) -> Result<Received, Problem> {
+    ) -> Result<StoredContent, Problem> {
         let mut pieces: Vec<Bytes> = Vec::new();
         let mut bytes = 0;
         while let Some(piece) = body.next().await {
@@ -186,10 +185,10 @@ impl ObjectClient {
             pieces.push(piece);
             if bytes > INLINE_BYTES_MAX {
                 let stored = self.write(owner, pieces, body, inspect).await?;
-                return Ok(Received { size: stored.blob.size, body: NewBody::Stored(stored) });
+                return Ok(StoredContent { size: stored.blob.size, body: NewBody::Stored(stored) });
             }
         }
-        Ok(Received { size: bytes as u64, body: NewBody::Inline(pieces.concat()) })
+        Ok(StoredContent { size: bytes as u64, body: NewBody::Inline(pieces.concat()) })
     }
 
     /// Stores content as a blob, however short it is.

@@ -40,7 +40,8 @@ impl ObjectClient {
         let client = self.clone();
         let opening = async move {
             let slices = slices(client.parts(owner, upload).await?, &range);
-            let read = move |it: Slice| io::Result::Ok(client.read_blob(owner, it.blob, it.range));
+            let read =
+                move |it: BlobSlice| io::Result::Ok(client.read_blob(owner, it.blob, it.range));
             io::Result::Ok(stream::iter(slices.into_iter().map(read)).try_flatten())
         };
         stream::once(opening).try_flatten().boxed()
@@ -64,17 +65,17 @@ impl ObjectClient {
 
 /// What a range needs of a blob.
 #[derive(Debug, Eq, PartialEq)]
-struct Slice {
+struct BlobSlice {
     blob: Blob,
     range: Range<u64>,
 }
 
-fn slices(blobs: Vec<Blob>, range: &Range<u64>) -> Vec<Slice> {
+fn slices(blobs: Vec<Blob>, range: &Range<u64>) -> Vec<BlobSlice> {
     let (mut slices, mut at) = (Vec::new(), 0);
     for blob in blobs {
         let (from, to) = (range.start.max(at), range.end.min(at + blob.size));
         if from < to {
-            slices.push(Slice { blob, range: from - at..to - at });
+            slices.push(BlobSlice { blob, range: from - at..to - at });
         }
         at += blob.size;
     }
@@ -92,9 +93,9 @@ mod tests {
     fn ranges_are_found_in_blobs() {
         let blob = |id, size| Blob { id: BlobId(Id(id)), size, form: BlobForm::Plain };
         let blobs = || vec![blob(1, 10), blob(2, 5), blob(3, 10)];
-        let whole = |id, size| Slice { blob: blob(id, size), range: 0..size };
+        let whole = |id, size| BlobSlice { blob: blob(id, size), range: 0..size };
         assert_eq!(slices(blobs(), &(0..25)), [whole(1, 10), whole(2, 5), whole(3, 10)]);
-        let cut = Slice { blob: blob(1, 10), range: 9..10 };
+        let cut = BlobSlice { blob: blob(1, 10), range: 9..10 };
         assert_eq!(slices(blobs(), &(9..15)), [cut, whole(2, 5)]);
         assert_eq!(slices(blobs(), &(25..25)), []);
     }

@@ -6,14 +6,14 @@ use std::ops::Range;
 use base::accounts::api::UserId;
 use bytes::Bytes;
 use entity::{Id, Problem, Refusal};
-use files::media::api::{BUCKET, FileId, Stored};
+use files::media::api::{BUCKET, FileId, FileObject};
 use files::objects::api::{
     Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, ListObjects,
     ObjectHeaders, ObjectPlace, PutObject, ReadUsage, StorageId, StoreError,
 };
 use futures::Stream;
 
-use crate::{ByteStream, ObjectClient, Received};
+use crate::{ByteStream, ObjectClient, StoredContent};
 
 /// Stores and reads the objects of files. Clones share state.
 #[derive(Clone, Debug)]
@@ -32,7 +32,7 @@ pub struct FileName {
 
 /// An object that was found.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub struct ResolvedObject {
     owner: StorageId,
     object: FoundObject,
 }
@@ -42,7 +42,7 @@ pub fn is_quota(problem: &Problem) -> bool {
     problem.class == StoreError::Quota { quota_mib: 0 }.problem().class
 }
 
-impl Found {
+impl ResolvedObject {
     /// How long it is, in bytes.
     pub fn size(&self) -> u64 {
         self.object.object.size
@@ -83,18 +83,22 @@ impl FileStorage {
     /// # Errors
     ///
     /// The storage does not answer.
-    pub async fn find(&self, owner: UserId, key: String) -> Result<Option<Found>, Problem> {
+    pub async fn find(
+        &self,
+        owner: UserId,
+        key: String,
+    ) -> Result<Option<ResolvedObject>, Problem> {
         let place = ObjectPlace { bucket: BUCKET.to_owned(), key };
         let owner = StorageId(owner);
         match self.objects.ask(owner, &FindObject { place, version: None }).await {
-            Ok(object) => Ok(Some(Found { owner, object })),
+            Ok(object) => Ok(Some(ResolvedObject { owner, object })),
             Err(problem) if problem.class.status == 404 => Ok(None),
             Err(problem) => Err(problem),
         }
     }
 
     /// Reads a range of an object.
-    pub fn read(&self, found: &Found, range: Range<u64>) -> ByteStream {
+    pub fn read(&self, found: &ResolvedObject, range: Range<u64>) -> ByteStream {
         self.objects.read(found.owner, &found.object, range)
     }
 
@@ -106,7 +110,7 @@ impl FileStorage {
     pub async fn write(
         &self,
         of: FileName,
-        stored: Stored,
+        stored: FileObject,
         bytes: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
     ) -> Result<u64, Problem> {
         self.write_object(of.owner, stored.key(of.file), bytes).await
@@ -124,7 +128,7 @@ impl FileStorage {
         bytes: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
     ) -> Result<u64, Problem> {
         let owner = StorageId(owner);
-        let Received { body, size } = self.objects.receive(owner, bytes, &mut |_| {}).await?;
+        let StoredContent { body, size } = self.objects.receive(owner, bytes, &mut |_| {}).await?;
         let put = PutObject {
             place: ObjectPlace { bucket: BUCKET.to_owned(), key },
             body,
@@ -148,7 +152,7 @@ impl FileStorage {
     pub async fn delete(
         &self,
         of: FileName,
-        stored: impl IntoIterator<Item = Stored>,
+        stored: impl IntoIterator<Item = FileObject>,
     ) -> Result<(), Problem> {
         self.delete_objects(of.owner, stored.into_iter().map(|it| it.key(of.file))).await
     }

@@ -43,7 +43,7 @@ pub(crate) fn index_bytes(size: u64) -> u64 {
 
 /// A frame that a range needs.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Frame {
+pub(crate) struct CompressedFrame {
     /// Its range in the blob.
     pub(crate) stored: Range<u64>,
     /// How many bytes it has when it is restored.
@@ -53,7 +53,7 @@ pub(crate) struct Frame {
 }
 
 /// Finds the frames that a range of content needs.
-pub(crate) fn frames(index: &Bytes, size: u64, range: &Range<u64>) -> Vec<Frame> {
+pub(crate) fn frames(index: &Bytes, size: u64, range: &Range<u64>) -> Vec<CompressedFrame> {
     let (mut frames, mut stored, mut at) = (Vec::new(), 0, 0);
     for length in index.as_chunks::<LENGTH_BYTES>().0 {
         let end = stored + u64::from(u32::from_le_bytes(*length));
@@ -62,7 +62,7 @@ pub(crate) fn frames(index: &Bytes, size: u64, range: &Range<u64>) -> Vec<Frame>
         if from < to {
             let place = |it: u64| usize::try_from(it - at).expect("at most a frame");
             let wanted = place(from)..place(to);
-            frames.push(Frame { stored: stored..end, bytes: place(next), wanted });
+            frames.push(CompressedFrame { stored: stored..end, bytes: place(next), wanted });
         }
         (stored, at) = (end, next);
     }
@@ -81,11 +81,14 @@ mod tests {
         let size = 2 * FRAME + 5;
         assert_eq!(index_bytes(size), index.len() as u64);
         let found = |range| frames(&index, size, &range);
-        let first = Frame { stored: 0..10, bytes: FRAME_BYTES, wanted: 1..3 };
+        let first = CompressedFrame { stored: 0..10, bytes: FRAME_BYTES, wanted: 1..3 };
         assert_eq!(found(1..3), [first]);
-        let second =
-            Frame { stored: 10..30, bytes: FRAME_BYTES, wanted: FRAME_BYTES - 1..FRAME_BYTES };
-        let last = Frame { stored: 30..60, bytes: 5, wanted: 0..5 };
+        let second = CompressedFrame {
+            stored: 10..30,
+            bytes: FRAME_BYTES,
+            wanted: FRAME_BYTES - 1..FRAME_BYTES,
+        };
+        let last = CompressedFrame { stored: 30..60, bytes: 5, wanted: 0..5 };
         assert_eq!(found(2 * FRAME - 1..size), [second, last]);
         assert_eq!(found(size..size), []);
     }

@@ -18,5 +18,5 @@ pub use blob_store::{
     BlobName, BlobReadiness, BlobSource, BlobStore, ByteStream, S3Options, Settings, cold,
     s3_client, settings, store,
 };
-pub use client::{ObjectClient, Received};
+pub use client::{ObjectClient, StoredContent};
 pub use file_storage::{FileName, FileStorage};

@@ -10,7 +10,7 @@ use files::objects::api::{Blob, BlobForm};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use object_store::GetRange;
 
-use crate::frames::{Frame, frames, index_bytes, restore};
+use crate::frames::{CompressedFrame, frames, index_bytes, restore};
 use crate::store::{BlobName, BlobStore, ByteStream};
 
 /// Reads a range of the content of a blob. It begins with the first poll.
@@ -40,19 +40,20 @@ async fn compressed(
         return Err(io::Error::new(io::ErrorKind::InvalidData, "the index of a blob is damaged"));
     };
     let stored = stored(store, name, first.stored.start..last.stored.end).await?;
-    let restoring = Restoring { stored, frames: frames.into_iter(), buffer: BytesMut::new() };
-    Ok(stream::try_unfold(restoring, Restoring::next).boxed())
+    let restoring =
+        BlobFrameDecoder { stored, frames: frames.into_iter(), buffer: BytesMut::new() };
+    Ok(stream::try_unfold(restoring, BlobFrameDecoder::next).boxed())
 }
 
 /// Frames on their way.
-struct Restoring {
+struct BlobFrameDecoder {
     stored: ByteStream,
-    frames: std::vec::IntoIter<Frame>,
+    frames: std::vec::IntoIter<CompressedFrame>,
     /// Bytes that have come, from the beginning of the next frame on.
     buffer: BytesMut,
 }
 
-impl Restoring {
+impl BlobFrameDecoder {
     async fn next(mut self) -> io::Result<Option<(Bytes, Self)>> {
         let Some(frame) = self.frames.next() else { return Ok(None) };
         let length =

@@ -24,10 +24,10 @@ const NOTED_MAX: usize = 100_000;
 
 /// Reads that are to be noted. Clones share state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ReadLog(Arc<Shared<Reads>>);
+pub(crate) struct ReadLog(Arc<Shared<ReadTracker>>);
 
 #[derive(Default)]
-struct Reads {
+struct ReadTracker {
     /// When blobs were noted.
     noted: BTreeMap<(StorageId, BlobId), Time>,
     /// Those among them that are not sent yet.
@@ -38,7 +38,7 @@ impl ReadLog {
     /// Notes that a blob is read. `cold_after` is when it would be cold.
     fn note(&self, owner: StorageId, blob: BlobId, now: Time, cold_after: Duration) {
         let period = cold_after / NOTED_PART;
-        self.0.with(|Reads { noted, waiting }| {
+        self.0.with(|ReadTracker { noted, waiting }| {
             let is_noted = noted.get(&(owner, blob)).is_some_and(|it| now.since(*it) < period);
             if !is_noted && noted.len() < NOTED_MAX {
                 noted.insert((owner, blob), now);
@@ -49,7 +49,7 @@ impl ReadLog {
 
     /// What is to be sent.
     fn take(&self) -> BTreeMap<StorageId, Vec<BlobId>> {
-        self.0.with(|Reads { noted, waiting }| {
+        self.0.with(|ReadTracker { noted, waiting }| {
             if noted.len() >= NOTED_MAX {
                 noted.clear();
             }

@@ -1,10 +1,9 @@
 //! Switch between the two stores of a node: the disks of all nodes, and its `place`. Blobs move between them while they
 //! are read.
 
-use std::fmt;
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
 use async_trait::async_trait;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
@@ -24,7 +23,7 @@ const ROUTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One of the two stores.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Side {
+pub enum StoreSide {
     /// The disks of the nodes.
     Nodes,
     /// The setting `place`; without it, the folder of older blobs within the data folder.
@@ -35,14 +34,14 @@ pub enum Side {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Route {
     /// The one that takes new blobs.
-    pub to: Side,
+    pub to: StoreSide,
     /// Whether the other one still has blobs of this cluster. If not, it is never listed or changed.
     pub is_moving: bool,
 }
 
 /// Both stores as one. Clones share state.
 #[derive(Clone, Debug)]
-pub struct Switch {
+pub struct StoreSwitch {
     /// Each write holds a clone of its store, so that open writes can be counted.
     stores: Arc<[Arc<BlobStore>; 2]>,
     route: watch::Sender<Option<Route>>,
@@ -50,12 +49,12 @@ pub struct Switch {
 
 /// An upload that holds its store.
 #[derive(Debug)]
-struct Open {
+struct PinnedUpload {
     upload: Box<dyn MultipartUpload>,
     _store: Arc<BlobStore>,
 }
 
-impl Side {
+impl StoreSide {
     /// The other one.
     #[must_use]
     pub fn other(self) -> Self {
@@ -63,14 +62,14 @@ impl Side {
     }
 }
 
-impl Switch {
+impl StoreSwitch {
     /// A switch without a route.
     pub fn new(nodes: BlobStore, place: BlobStore) -> Self {
         Self { stores: Arc::new([nodes, place].map(Arc::new)), route: watch::Sender::new(None) }
     }
 
     /// One of its stores.
-    pub fn store(&self, side: Side) -> &BlobStore {
+    pub fn store(&self, side: StoreSide) -> &BlobStore {
         &self.stores[side as usize]
     }
 
@@ -80,7 +79,7 @@ impl Switch {
     }
 
     /// Whether a write to a store is open.
-    pub fn is_writing(&self, side: Side) -> bool {
+    pub fn is_writing(&self, side: StoreSide) -> bool {
         Arc::strong_count(&self.stores[side as usize]) > 1
     }
 
@@ -107,7 +106,7 @@ impl Switch {
 }
 
 #[async_trait]
-impl ObjectStore for Switch {
+impl ObjectStore for StoreSwitch {
     async fn put_opts(
         &self,
         path: &Path,
@@ -124,7 +123,7 @@ impl ObjectStore for Switch {
         options: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
         let store = self.for_writing().await?;
-        Ok(Box::new(Open {
+        Ok(Box::new(PinnedUpload {
             upload: store.objects().put_multipart_opts(path, options).await?,
             _store: store,
         }))
@@ -133,7 +132,7 @@ impl ObjectStore for Switch {
     /// A blob is in its new store before it leaves the old one, so that one is asked first. The other store is asked
     /// also without a move: this node may be the last to hear of one.
     async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
-        let unknown = Route { to: Side::Nodes, is_moving: true };
+        let unknown = Route { to: StoreSide::Nodes, is_moving: true };
         let Route { to, is_moving } = self.route.borrow().unwrap_or(unknown);
         let first = if is_moving { to.other() } else { to };
         let error = match self.store(first).objects().get_opts(path, options.clone()).await {
@@ -184,7 +183,7 @@ impl ObjectStore for Switch {
 }
 
 #[async_trait]
-impl MultipartUpload for Open {
+impl MultipartUpload for PinnedUpload {
     fn put_part(&mut self, part: PutPayload) -> UploadPart {
         self.upload.put_part(part)
     }
@@ -198,9 +197,9 @@ impl MultipartUpload for Open {
     }
 }
 
-impl fmt::Display for Switch {
+impl fmt::Display for StoreSwitch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} or {}", self.store(Side::Nodes), self.store(Side::Place))
+        write!(f, "{} or {}", self.store(StoreSide::Nodes), self.store(StoreSide::Place))
     }
 }
 

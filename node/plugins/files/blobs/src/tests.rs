@@ -7,7 +7,7 @@ use std::task::Poll;
 use std::time::Duration;
 use std::{fs, io};
 
-use blob_store::cold::{Cold, ColdAgreement};
+use blob_store::cold::{ColdAgreement, ColdStorage};
 use blob_store::copy::PART_BYTES;
 use blob_store::{BlobName, BlobStore};
 use bytes::Bytes;
@@ -37,7 +37,7 @@ fn stores(name: &str) -> (BlobStore, Folders) {
         fs::create_dir_all(&folder).unwrap();
         BlobStore::in_folder(&folder).unwrap()
     };
-    let cold = Cold { store: open("cold"), after: Duration::from_hours(24) };
+    let cold = ColdStorage { store: open("cold"), after: Duration::from_hours(24) };
     (open("first").with_cold(cold), Folders(folder))
 }
 
@@ -105,8 +105,9 @@ async fn nodes_need_the_same_cold_storage() {
     let alone = || BlobStore::new(store.objects().clone(), "alone");
     let drawn = std::sync::atomic::AtomicU64::new(0);
     let draw = || Id(u128::from(drawn.fetch_add(1, std::sync::atomic::Ordering::Relaxed)) + 1);
-    let cold =
-        |of: &BlobStore| alone().with_cold(Cold { store: of.clone(), ..*store.cold().unwrap() });
+    let cold = |of: &BlobStore| {
+        alone().with_cold(ColdStorage { store: of.clone(), ..*store.cold().unwrap() })
+    };
     let cases = [
         (alone(), ColdAgreement::Same),
         (cold(&store), ColdAgreement::Other),

@@ -29,11 +29,11 @@ pub struct BlobWriter {
     name: BlobName,
     hash: blake3::Hasher,
     size: u64,
-    state: State,
+    state: BlobWriterState,
 }
 
 #[derive(Debug)]
-enum State {
+enum BlobWriterState {
     /// At most one frame has arrived.
     First {
         pieces: Vec<Bytes>,
@@ -54,7 +54,7 @@ fn length(packed: &[u8]) -> u32 {
 impl BlobWriter {
     /// Begins to write. Nothing is stored yet.
     pub fn new(store: BlobStore, name: BlobName) -> Self {
-        let state = State::First { pieces: Vec::new(), bytes: 0 };
+        let state = BlobWriterState::First { pieces: Vec::new(), bytes: 0 };
         Self { store, name, hash: blake3::Hasher::new(), size: 0, state }
     }
 
@@ -70,7 +70,7 @@ impl BlobWriter {
         self.hash.update(&piece);
         self.size += piece.len() as u64;
         match &mut self.state {
-            State::First { pieces, bytes } => {
+            BlobWriterState::First { pieces, bytes } => {
                 *bytes += piece.len();
                 pieces.push(piece);
                 if *bytes >= FRAME_BYTES {
@@ -78,11 +78,11 @@ impl BlobWriter {
                     self.choose(pieces).await?;
                 }
             }
-            State::Plain(upload) => {
+            BlobWriterState::Plain(upload) => {
                 upload.wait_for_capacity(PARTS_AHEAD).await?;
                 upload.put(piece);
             }
-            State::Compressed { upload, frame, lengths } => {
+            BlobWriterState::Compressed { upload, frame, lengths } => {
                 fill(upload, frame, lengths, &piece).await?;
             }
         }
@@ -100,12 +100,12 @@ impl BlobWriter {
             upload.write(&packed);
             frame.clear();
             fill(&mut upload, &mut frame, &mut lengths, &rest).await?;
-            State::Compressed { upload, frame, lengths }
+            BlobWriterState::Compressed { upload, frame, lengths }
         } else {
             for piece in pieces {
                 upload.put(piece);
             }
-            State::Plain(upload)
+            BlobWriterState::Plain(upload)
         };
         Ok(())
     }
@@ -118,16 +118,16 @@ impl BlobWriter {
     pub async fn finish(self) -> io::Result<StoredBlob> {
         let Self { store, name, hash, size, state } = self;
         let form = match state {
-            State::First { pieces, .. } => {
+            BlobWriterState::First { pieces, .. } => {
                 let (payload, form) = whole(pieces);
                 store.objects().put(&name.path(), payload).await?;
                 form
             }
-            State::Plain(upload) => {
+            BlobWriterState::Plain(upload) => {
                 upload.finish().await?;
                 BlobForm::Plain
             }
-            State::Compressed { mut upload, frame, mut lengths } => {
+            BlobWriterState::Compressed { mut upload, frame, mut lengths } => {
                 if !frame.is_empty() {
                     let packed = compress_always(&frame);
                     lengths.push(length(&packed));
@@ -149,8 +149,10 @@ impl BlobWriter {
     /// Something may be left, which no object names.
     pub async fn abort(self) -> io::Result<()> {
         match self.state {
-            State::First { .. } => Ok(()),
-            State::Plain(upload) | State::Compressed { upload, .. } => Ok(upload.abort().await?),
+            BlobWriterState::First { .. } => Ok(()),
+            BlobWriterState::Plain(upload) | BlobWriterState::Compressed { upload, .. } => {
+                Ok(upload.abort().await?)
+            }
         }
     }
 }

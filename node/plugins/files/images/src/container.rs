@@ -8,13 +8,13 @@ const CHUNK_HEADER_BYTES: usize = 8;
 
 /// A chunk: a name and its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Chunk<'a> {
+pub(crate) struct WebpChunk<'a> {
     pub(crate) name: [u8; 4],
     pub(crate) data: &'a [u8],
 }
 
 /// The chunks of a file, up to the first that is not complete.
-pub(crate) fn chunks(file: &[u8]) -> impl Iterator<Item = Chunk<'_>> {
+pub(crate) fn chunks(file: &[u8]) -> impl Iterator<Item = WebpChunk<'_>> {
     let mut rest = file.get(HEADER_BYTES..).unwrap_or(&[]);
     std::iter::from_fn(move || {
         let (header, behind) = rest.split_at_checked(CHUNK_HEADER_BYTES)?;
@@ -22,12 +22,12 @@ pub(crate) fn chunks(file: &[u8]) -> impl Iterator<Item = Chunk<'_>> {
         let length = u32::from_le_bytes([header[4], header[5], header[6], header[7]]) as usize;
         let data = behind.get(..length)?;
         rest = behind.get(length + length % 2..).unwrap_or(&[]);
-        Some(Chunk { name, data })
+        Some(WebpChunk { name, data })
     })
 }
 
 /// Appends a chunk.
-pub(crate) fn push(to: &mut Vec<u8>, chunk: Chunk<'_>) {
+pub(crate) fn push(to: &mut Vec<u8>, chunk: WebpChunk<'_>) {
     to.extend(chunk.name);
     to.extend(length(chunk.data.len()));
     to.extend(chunk.data);
@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn chunks_are_read_as_they_were_written() {
         let (odd, even) =
-            (Chunk { name: *b"ODD ", data: b"123" }, Chunk { name: *b"EVEN", data: b"12" });
+            (WebpChunk { name: *b"ODD ", data: b"123" }, WebpChunk { name: *b"EVEN", data: b"12" });
         let mut written = Vec::new();
         push(&mut written, odd);
         push(&mut written, even);

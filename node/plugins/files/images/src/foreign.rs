@@ -5,11 +5,11 @@ use image::metadata::Orientation;
 
 use crate::canvas::Canvas;
 use crate::colours::ToSrgb;
-use crate::{Format, ImageError, Picture, markers, png};
+use crate::{ImageError, InputFormat, Picture, markers, png};
 
 /// A still picture as another process has decoded it, in the size that it is shown with.
 #[derive(Debug)]
-pub struct Decoded {
+pub struct DecodedImage {
     /// Width in pixels.
     pub width: u32,
     /// Height in pixels.
@@ -24,10 +24,10 @@ pub struct Decoded {
 
 /// Whether another decoder may read a file that [`Picture::read`] has refused with `error`. It reads no animations.
 pub fn second_try(file: &[u8], error: &ImageError) -> bool {
-    let is_still = match Format::of(file) {
-        Some(Format::Bmp | Format::Heif | Format::Jpeg | Format::Tiff) => true,
-        Some(Format::Png) => png::frames(file) == 1,
-        Some(Format::Gif | Format::Webp) | None => false,
+    let is_still = match InputFormat::of(file) {
+        Some(InputFormat::Bmp | InputFormat::Heif | InputFormat::Jpeg | InputFormat::Tiff) => true,
+        Some(InputFormat::Png) => png::frames(file) == 1,
+        Some(InputFormat::Gif | InputFormat::Webp) | None => false,
     };
     is_still
         && matches!(
@@ -42,9 +42,9 @@ impl Picture<'_> {
     /// # Errors
     ///
     /// The pixels do not fit the size.
-    pub fn of_decoded(file: &[u8], decoded: Decoded) -> Result<Self, ImageError> {
-        let Decoded { width, height, rgba, profile, primaries } = decoded;
-        let format = Format::of(file).ok_or(ImageError::Format)?;
+    pub fn of_decoded(file: &[u8], decoded: DecodedImage) -> Result<Self, ImageError> {
+        let DecodedImage { width, height, rgba, profile, primaries } = decoded;
+        let format = InputFormat::of(file).ok_or(ImageError::Format)?;
         let image = RgbaImage::from_raw(width, height, rgba).filter(|_| width.min(height) > 0);
         let image = image.ok_or(ImageError::Pixels { width, height })?;
         let exif = exif(file, format);
@@ -55,11 +55,11 @@ impl Picture<'_> {
 }
 
 /// The Exif data that says how a file is shown. That of HEIF only repeats what the decoder has applied.
-pub(crate) fn exif(file: &[u8], format: Format) -> Option<&[u8]> {
+pub(crate) fn exif(file: &[u8], format: InputFormat) -> Option<&[u8]> {
     match format {
-        Format::Jpeg => markers::exif(file),
-        Format::Png => png::exif(file),
-        Format::Tiff => Some(file),
-        Format::Bmp | Format::Gif | Format::Heif | Format::Webp => None,
+        InputFormat::Jpeg => markers::exif(file),
+        InputFormat::Png => png::exif(file),
+        InputFormat::Tiff => Some(file),
+        InputFormat::Bmp | InputFormat::Gif | InputFormat::Heif | InputFormat::Webp => None,
     }
 }

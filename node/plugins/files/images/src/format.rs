@@ -5,7 +5,7 @@ const HEIF_BRANDS: [&[u8; 4]; 7] = [b"avif", b"heic", b"heim", b"heis", b"heix",
 
 /// Format of a file that is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
+pub enum InputFormat {
     /// BMP.
     Bmp,
     /// GIF, still or animated.
@@ -24,14 +24,14 @@ pub enum Format {
 
 /// Format that pictures are encoded in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Output {
+pub enum PictureOutputFormat {
     /// JPEG: what is transparent becomes white, and an animation its first frame.
     Jpeg,
     /// WebP, animated if the picture is.
     Webp,
 }
 
-impl Format {
+impl InputFormat {
     /// Recognises the format by the first bytes of a file, whatever its name is.
     pub fn of(bytes: &[u8]) -> Option<Self> {
         match bytes {
@@ -75,22 +75,22 @@ mod tests {
 
     #[test]
     fn formats_are_recognised_by_content() {
-        let cases: [(&[u8], Option<Format>); 12] = [
-            (b"\0\0\0\x18ftypheic", Some(Format::Heif)),
+        let cases: [(&[u8], Option<InputFormat>); 12] = [
+            (b"\0\0\0\x18ftypheic", Some(InputFormat::Heif)),
             (b"\0\0\0\x18ftypisom", None),
-            (b"MM\0*", Some(Format::Tiff)),
-            (b"BM\x46\0\0\0\0\0\0\0\x36\0\0\0\x28\0\0\0", Some(Format::Bmp)),
+            (b"MM\0*", Some(InputFormat::Tiff)),
+            (b"BM\x46\0\0\0\0\0\0\0\x36\0\0\0\x28\0\0\0", Some(InputFormat::Bmp)),
             (b"BMW sells more cars than ever", None),
-            (b"GIF89a..", Some(Format::Gif)),
+            (b"GIF89a..", Some(InputFormat::Gif)),
             (b"GIF90a..", None),
-            (b"\xff\xd8\xff\xe0", Some(Format::Jpeg)),
-            (b"\x89PNG\r\n\x1a\n", Some(Format::Png)),
-            (b"RIFF\0\0\0\0WEBPVP8 ", Some(Format::Webp)),
+            (b"\xff\xd8\xff\xe0", Some(InputFormat::Jpeg)),
+            (b"\x89PNG\r\n\x1a\n", Some(InputFormat::Png)),
+            (b"RIFF\0\0\0\0WEBPVP8 ", Some(InputFormat::Webp)),
             (b"RIFF\0\0\0\0WAVE", None),
             (b"", None),
         ];
         for (bytes, format) in cases {
-            assert_eq!(Format::of(bytes), format, "{bytes:?}");
+            assert_eq!(InputFormat::of(bytes), format, "{bytes:?}");
         }
     }
 }

@@ -10,7 +10,7 @@ use image::{AnimationDecoder, DynamicImage, Frame, Frames, ImageDecoder};
 
 use crate::canvas::Canvas;
 use crate::limits::{ANIMATION_PIXELS_MAX, FRAMES_MAX};
-use crate::{Format, ImageError, container, picture, png};
+use crate::{ImageError, InputFormat, container, picture, png};
 
 /// Shortest time that a frame is shown. What claims less gets [`FRAME_LASTS`], as in all browsers.
 const FRAME_LASTS_MIN: Duration = Duration::from_millis(20);
@@ -19,34 +19,34 @@ const FRAME_LASTS_MIN: Duration = Duration::from_millis(20);
 const FRAME_LASTS: Duration = Duration::from_millis(100);
 
 /// A frame as it is shown.
-pub(crate) struct Shown {
+pub(crate) struct ComposedFrame {
     pub(crate) canvas: Canvas,
     pub(crate) duration: Duration,
 }
 
 /// How many frames a file has, and how many pixels all of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Extent {
+pub(crate) struct AnimationExtent {
     pub(crate) frames: u64,
     pub(crate) pixels: u64,
 }
 
-impl Extent {
+impl AnimationExtent {
     /// Measures a file of `area` pixels without decoding it.
-    pub(crate) fn of(bytes: &[u8], format: Format, area: u64) -> Self {
+    pub(crate) fn of(bytes: &[u8], format: InputFormat, area: u64) -> Self {
         match format {
-            Format::Gif => gif(bytes, area).unwrap_or_else(|partial| partial),
-            Format::Webp => {
+            InputFormat::Gif => gif(bytes, area).unwrap_or_else(|partial| partial),
+            InputFormat::Webp => {
                 let frames =
                     container::chunks(bytes).filter(|chunk| chunk.name == *b"ANMF").count();
                 let frames = (frames as u64).max(1);
                 Self { frames, pixels: frames * area }
             }
-            Format::Png => {
+            InputFormat::Png => {
                 let frames = png::frames(bytes);
                 Self { frames, pixels: frames * area }
             }
-            Format::Bmp | Format::Heif | Format::Jpeg | Format::Tiff => {
+            InputFormat::Bmp | InputFormat::Heif | InputFormat::Jpeg | InputFormat::Tiff => {
                 Self { frames: 1, pixels: area }
             }
         }
@@ -67,8 +67,8 @@ impl Extent {
 
 /// Follows the blocks of a GIF. What was counted until then is the error of a file that ends early. Source: the
 /// specification of GIF 89a.
-fn gif(bytes: &[u8], area: u64) -> Result<Extent, Extent> {
-    let mut extent = Extent::default();
+fn gif(bytes: &[u8], area: u64) -> Result<AnimationExtent, AnimationExtent> {
+    let mut extent = AnimationExtent::default();
     let mut at = 13 + table_bytes(*bytes.get(10).ok_or(extent)?);
     loop {
         match bytes.get(at).ok_or(extent)? {
@@ -103,32 +103,32 @@ fn behind_blocks(bytes: &[u8], mut at: usize) -> Option<usize> {
 /// Decodes an animation, frame by frame. One that is cut off or damaged ends with its last complete frame.
 pub(crate) fn decode(
     bytes: &[u8],
-    format: Format,
-) -> Result<impl Iterator<Item = Shown> + '_, ImageError> {
+    format: InputFormat,
+) -> Result<impl Iterator<Item = ComposedFrame> + '_, ImageError> {
     let frames: Frames<'_> = match format {
-        Format::Gif => {
+        InputFormat::Gif => {
             let mut decoder = GifDecoder::new(Cursor::new(bytes)).map_err(ImageError::damaged)?;
             decoder.set_limits(picture::decoder_limits()).map_err(ImageError::damaged)?;
             decoder.into_frames()
         }
-        Format::Webp => {
+        InputFormat::Webp => {
             WebPDecoder::new(Cursor::new(bytes)).map_err(ImageError::damaged)?.into_frames()
         }
-        Format::Png => {
+        InputFormat::Png => {
             let decoder = PngDecoder::with_limits(Cursor::new(bytes), picture::decoder_limits());
             decoder.and_then(PngDecoder::apng).map_err(ImageError::damaged)?.into_frames()
         }
-        Format::Bmp | Format::Heif | Format::Jpeg | Format::Tiff => {
+        InputFormat::Bmp | InputFormat::Heif | InputFormat::Jpeg | InputFormat::Tiff => {
             return Err(ImageError::damaged("no animation"));
         }
     };
     Ok(frames.map_while(Result::ok).map(shown))
 }
 
-fn shown(frame: Frame) -> Shown {
+fn shown(frame: Frame) -> ComposedFrame {
     let said = Duration::from(frame.delay());
     let duration = if said < FRAME_LASTS_MIN { FRAME_LASTS } else { said };
-    Shown { canvas: Canvas::new(DynamicImage::from(frame.into_buffer())), duration }
+    ComposedFrame { canvas: Canvas::new(DynamicImage::from(frame.into_buffer())), duration }
 }
 
 #[cfg(test)]
@@ -139,12 +139,18 @@ mod tests {
     fn arbitrary_input_has_few_frames() {
         let gif = b"GIF89a\x01\0\x01\0\x80\0\0\0\0\0\xff\xff\xff!\xf9\x04\0\0\0\0\0,\0\0\0\0\x01\0\x01\0\0\x02\x01D\0;";
         let webp = b"RIFF\x1c\0\0\0WEBPANMF\x02\0\0\0abANMF\x02\0\0\0ab";
-        assert_eq!(Extent::of(gif, Format::Gif, 1), Extent { frames: 1, pixels: 1 });
-        assert_eq!(Extent::of(webp, Format::Webp, 3), Extent { frames: 2, pixels: 6 });
+        assert_eq!(
+            AnimationExtent::of(gif, InputFormat::Gif, 1),
+            AnimationExtent { frames: 1, pixels: 1 }
+        );
+        assert_eq!(
+            AnimationExtent::of(webp, InputFormat::Webp, 3),
+            AnimationExtent { frames: 2, pixels: 6 }
+        );
         fuzz::target("frames").seeds([&gif[..], &webp[..]]).run(|bytes| {
-            for format in [Format::Gif, Format::Png, Format::Webp] {
+            for format in [InputFormat::Gif, InputFormat::Png, InputFormat::Webp] {
                 // Each has a header of its own.
-                let frames = Extent::of(bytes, format, 1).frames;
+                let frames = AnimationExtent::of(bytes, format, 1).frames;
                 assert!(frames <= 1 + bytes.len() as u64 / 8, "{frames}");
             }
         });

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::memory::{Header, number};
+use crate::memory::{DecodeCost, number};
 
 /// What a file says of its primary picture. Gain maps and thumbnails are not decoded, so they do not count.
-pub(crate) fn header(file: &[u8]) -> Option<Header> {
+pub(crate) fn header(file: &[u8]) -> Option<DecodeCost> {
     let meta = boxes(file, *b"meta").next()?.get(4..)?;
     let primary = boxes(meta, *b"pitm").next()?;
     let primary = number(primary, 4, id_bytes(primary))?;
@@ -14,7 +14,8 @@ pub(crate) fn header(file: &[u8]) -> Option<Header> {
     let items = [primary, first_tile(meta, primary).unwrap_or(primary)];
     let places = associated(boxes(properties, *b"ipma").next()?, items)?;
 
-    let (mut header, mut tile_area) = (Header { pixel_bits: 48, ..Header::default() }, u64::MAX);
+    let (mut header, mut tile_area) =
+        (DecodeCost { pixel_bits: 48, ..DecodeCost::default() }, u64::MAX);
     for ((name, data), place) in all_boxes(listed).zip(1..=0x7fff_u64) {
         match &name {
             b"auxC" => {

@@ -33,7 +33,7 @@ mod tiff;
 mod webp;
 
 pub use error::ImageError;
-pub use foreign::{Decoded, second_try};
-pub use format::{Format, Output};
+pub use foreign::{DecodedImage, second_try};
+pub use format::{InputFormat, PictureOutputFormat};
 pub use memory::decoding_bytes;
-pub use picture::{Facts, Picture, Pixels, Shape};
+pub use picture::{Picture, PictureInfo, Pixels, ResizeSpec};

@@ -1,7 +1,7 @@
 //! Markers of JPEG files. The decoder fills what a file lacks with grey, garbles some layouts, and says nothing. Source:
 //! ITU-T T.81, annex B.
 
-use crate::memory::{Header, number};
+use crate::memory::{DecodeCost, number};
 
 /// The byte before the code of a marker.
 const MARKER: u8 = 0xff;
@@ -50,7 +50,7 @@ pub(crate) fn exif(file: &[u8]) -> Option<&[u8]> {
 }
 
 /// What a file says of its costliest frame.
-pub(crate) fn header(file: &[u8]) -> Option<Header> {
+pub(crate) fn header(file: &[u8]) -> Option<DecodeCost> {
     let scanned = usize::from(*segments(file).find(|it| it.0 == SCAN)?.1.first()?);
     let frames = segments(file).filter(|it| matches!(it.0, 0xc0..=0xc3 | 0xc9..=0xcb | 0xf7));
     let headers = frames.filter_map(|(code, frame)| {
@@ -58,12 +58,12 @@ pub(crate) fn header(file: &[u8]) -> Option<Header> {
         let is_streamed = code <= EXTENDED && scanned == components.len();
         let blocks = components.map(|it| u64::from(it[1] >> 4) * u64::from(it[1] & 0x0f));
         let bits = (8 * blocks.clone().sum::<u64>()).checked_div(blocks.max()?)?;
-        Some(Header {
+        Some(DecodeCost {
             size: (number(frame, 3, 2)?, number(frame, 1, 2)?),
             pixel_bits: if frame[0] > 8 { 2 * bits } else { bits },
             // With several scans, a coefficient of 16 bits is kept for each sample.
             scratch_bits: if is_streamed { 0 } else { 2 * bits },
-            ..Header::default()
+            ..DecodeCost::default()
         })
     });
     headers.max_by_key(|it| it.area() * (it.pixel_bits + it.scratch_bits))

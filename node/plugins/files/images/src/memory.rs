@@ -4,10 +4,10 @@ use std::io::Cursor;
 
 use image::{ImageDecoder, ImageReader};
 
-use crate::frames::Extent;
+use crate::frames::AnimationExtent;
 use crate::limits::{ANIMATION_PIXELS_MAX, FILE_BYTES_MAX, PIXELS_MAX, SHOWN_PIXELS_MAX};
 use crate::picture::decoder_limits;
-use crate::{Format, heif, markers, png, tiff};
+use crate::{InputFormat, heif, markers, png, tiff};
 
 /// Estimate for a file whose header is not understood here, in bytes. `media-worker` may still decode it.
 const UNKNOWN_BYTES: u64 = 600_000_000;
@@ -20,7 +20,7 @@ const WEBP_WIDTH: u64 = 1_600;
 
 /// What the header of a file tells about the cost of decoding it.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Header {
+pub(crate) struct DecodeCost {
     /// Width and height in pixels, each of at most 32 bits.
     pub(crate) size: (u64, u64),
     /// Bits of a decoded pixel, before it is converted to RGB.
@@ -35,30 +35,33 @@ pub(crate) struct Header {
 /// Estimates from its header the peak memory for making all sizes of a file, in bytes. That includes the file, and a
 /// [`second_try`](crate::second_try).
 pub fn decoding_bytes(file: &[u8]) -> u64 {
-    let Some(format) = Format::of(file).filter(|_| file.len() <= FILE_BYTES_MAX) else { return 0 };
+    let Some(format) = InputFormat::of(file).filter(|_| file.len() <= FILE_BYTES_MAX) else {
+        return 0;
+    };
     let header = match format {
-        Format::Bmp => bmp(file),
-        Format::Gif | Format::Webp => {
+        InputFormat::Bmp => bmp(file),
+        InputFormat::Gif | InputFormat::Webp => {
             return own(file, format).map_or(0, |it| it.peak(file, format));
         }
-        Format::Heif => heif::header(file),
-        Format::Jpeg => markers::header(file),
-        Format::Png => png::header(file),
-        Format::Tiff if tiff::is_one_picture(file) => tiff::header(file),
-        Format::Tiff => return 0,
+        InputFormat::Heif => heif::header(file),
+        InputFormat::Jpeg => markers::header(file),
+        InputFormat::Png => png::header(file),
+        InputFormat::Tiff if tiff::is_one_picture(file) => tiff::header(file),
+        InputFormat::Tiff => return 0,
     };
     header.filter(|it| it.area() > 0).map_or(UNKNOWN_BYTES, |it| it.peak(file, format))
 }
 
-impl Header {
+impl DecodeCost {
     /// The number of pixels, capped far above all limits so that no product overflows.
     pub(crate) fn area(self) -> u64 {
         (self.size.0 * self.size.1).min(1 << 32)
     }
 
     /// Each step frees what the next does not need, so the largest one counts.
-    fn peak(self, file: &[u8], format: Format) -> u64 {
-        let (extent, file_bytes) = (Extent::of(file, format, self.area()), file.len() as u64);
+    fn peak(self, file: &[u8], format: InputFormat) -> u64 {
+        let (extent, file_bytes) =
+            (AnimationExtent::of(file, format, self.area()), file.len() as u64);
         // A frame of a GIF may be larger than its picture.
         let area = self.area() + (extent.pixels - extent.frames * self.area()).min(PIXELS_MAX);
         let shown = area.min(SHOWN_PIXELS_MAX);
@@ -73,7 +76,7 @@ impl Header {
         if extent.frames > 1 {
             // The decoder's frames and the output stay in memory while the next frame is encoded.
             peak += 24 * area + extent.pixels.min(ANIMATION_PIXELS_MAX);
-        } else if !matches!(format, Format::Gif | Format::Webp) {
+        } else if !matches!(format, InputFormat::Gif | InputFormat::Webp) {
             // The worker copies its input up to three times. Its output is RGBA, which the node reads into a growing buffer.
             let working = (3 * file_bytes + scratch).max((4 + self.filter_bytes) * shown);
             peak = peak.max(WORKER_BYTES + file_bytes + (planes + working).max(12 * shown));
@@ -90,18 +93,18 @@ impl Header {
 }
 
 /// The header of a format that only the node decodes. None if it refuses the file anyway.
-fn own(file: &[u8], format: Format) -> Option<Header> {
+fn own(file: &[u8], format: InputFormat) -> Option<DecodeCost> {
     let mut reader = ImageReader::with_format(Cursor::new(file), format.decoder()?);
     reader.limits(decoder_limits());
     let decoder = reader.into_decoder().ok()?;
     let (width, height) = decoder.dimensions();
     let (size, has_alpha) =
         ((u64::from(width), u64::from(height)), decoder.color_type().has_alpha());
-    let header = Header { size, pixel_bits: 24, scratch_bits: 40, filter_bytes: 0, has_alpha };
+    let header = DecodeCost { size, pixel_bits: 24, scratch_bits: 40, filter_bytes: 0, has_alpha };
     (1..=PIXELS_MAX).contains(&header.area()).then_some(header)
 }
 
-fn bmp(file: &[u8]) -> Option<Header> {
+fn bmp(file: &[u8]) -> Option<DecodeCost> {
     let field = |at: usize| {
         let value = i32::from_le_bytes(*file.get(at..)?.first_chunk()?);
         Some(u64::from(value.unsigned_abs()))
@@ -109,7 +112,12 @@ fn bmp(file: &[u8]) -> Option<Header> {
     // The oldest version has 16 bits for a side.
     let (first, is_old) = (field(18)?, field(14)? == 12);
     let size = if is_old { (first & 0xffff, first >> 16) } else { (first, field(22)?) };
-    Some(Header { size, pixel_bits: 32, has_alpha: file.get(28) == Some(&32), ..Header::default() })
+    Some(DecodeCost {
+        size,
+        pixel_bits: 32,
+        has_alpha: file.get(28) == Some(&32),
+        ..DecodeCost::default()
+    })
 }
 
 /// The big-endian number of up to 8 `bytes` at an offset.

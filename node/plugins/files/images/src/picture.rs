@@ -7,11 +7,11 @@ use image::{DynamicImage, ExtendedColorType, ImageDecoder, ImageReader, Limits};
 
 use crate::canvas::{Canvas, Channels};
 use crate::colours::ToSrgb;
-use crate::frames::{self, Extent};
+use crate::frames::{self, AnimationExtent};
 use crate::limits::{DECODED_BYTES_MAX, FILE_BYTES_MAX, PIXELS_MAX, SHOWN_PIXELS_MAX, SIDE_MAX};
 use crate::markers::{has_end, is_misread};
-use crate::webp::{self, Animation};
-use crate::{Format, ImageError, Output, foreign, print, tiff};
+use crate::webp::{self, WebpAnimation};
+use crate::{ImageError, InputFormat, PictureOutputFormat, foreign, print, tiff};
 
 /// Quality of JPEG, of 100.
 const JPEG_QUALITY: u8 = 82;
@@ -21,23 +21,23 @@ const BLURHASH_SIDE: u32 = 32;
 
 /// A picture that was read: upright, in sRGB, without metadata.
 pub struct Picture<'a> {
-    facts: Facts,
+    facts: PictureInfo,
     /// It, or its first frame.
     still: Canvas,
-    animation: Option<Source<'a>>,
+    animation: Option<AnimationSource<'a>>,
 }
 
 /// What an animation is decoded from, again for each size.
-struct Source<'a> {
+struct AnimationSource<'a> {
     bytes: &'a [u8],
     colours: Option<ToSrgb>,
 }
 
 /// What a picture is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Facts {
+pub struct PictureInfo {
     /// Format of the file.
-    pub format: Format,
+    pub format: InputFormat,
     /// Width as shown, in pixels: behind turns, and at most what [`SHOWN_PIXELS_MAX`] and [`SIDE_MAX`] leave.
     pub width: u32,
     /// Height as shown, in pixels.
@@ -63,7 +63,7 @@ pub struct Pixels {
 
 /// Size of a picture that is encoded. None enlarges it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub enum ResizeSpec {
     /// At most as wide, with the same proportions.
     Within {
         /// In pixels.
@@ -85,14 +85,14 @@ impl<'a> Picture<'a> {
     ///
     /// [`ImageError`]
     pub fn read(bytes: &'a [u8]) -> Result<Self, ImageError> {
-        let format = Format::of(bytes).ok_or(ImageError::Format)?;
+        let format = InputFormat::of(bytes).ok_or(ImageError::Format)?;
         if bytes.len() > FILE_BYTES_MAX {
             return Err(ImageError::FileSize { bytes: bytes.len() as u64 });
         }
-        if format == Format::Tiff && !tiff::is_one_picture(bytes) {
+        if format == InputFormat::Tiff && !tiff::is_one_picture(bytes) {
             return Err(ImageError::Format);
         }
-        let own = format.decoder().filter(|_| format != Format::Jpeg || !is_misread(bytes));
+        let own = format.decoder().filter(|_| format != InputFormat::Jpeg || !is_misread(bytes));
         let mut reader =
             ImageReader::with_format(Cursor::new(bytes), own.ok_or(ImageError::Foreign)?);
         reader.limits(decoder_limits());
@@ -102,10 +102,10 @@ impl<'a> Picture<'a> {
         if !(1..=PIXELS_MAX).contains(&area) || decoder.total_bytes() > DECODED_BYTES_MAX {
             return Err(ImageError::Pixels { width, height });
         }
-        if format == Format::Jpeg && !has_end(bytes) {
+        if format == InputFormat::Jpeg && !has_end(bytes) {
             return Err(ImageError::damaged("the file is cut off"));
         }
-        let extent = Extent::of(bytes, format, area);
+        let extent = AnimationExtent::of(bytes, format, area);
         extent.check()?;
         let is_animated = extent.frames > 1;
 
@@ -117,7 +117,7 @@ impl<'a> Picture<'a> {
             let first = frames::decode(bytes, format)?.next();
             let first = first.ok_or_else(|| ImageError::damaged("no complete frame"))?;
             (first.canvas, Orientation::NoTransforms)
-        } else if format == Format::Jpeg
+        } else if format == InputFormat::Jpeg
             && let Some(printed) = print::decode(bytes, &profile)
         {
             (printed, turn)
@@ -126,13 +126,13 @@ impl<'a> Picture<'a> {
         };
         let mut picture = Self::of_still(format, still, colours.as_ref(), turn)?;
         picture.facts.is_animated = is_animated;
-        picture.animation = is_animated.then_some(Source { bytes, colours });
+        picture.animation = is_animated.then_some(AnimationSource { bytes, colours });
         Ok(picture)
     }
 
     /// Brings decoded pixels into the size, the colours and the position in which they are shown.
     pub(crate) fn of_still(
-        format: Format,
+        format: InputFormat,
         still: Canvas,
         colours: Option<&ToSrgb>,
         turn: Orientation,
@@ -142,7 +142,7 @@ impl<'a> Picture<'a> {
             colours.apply(&mut still);
         }
         let still = still.turned(turn);
-        let facts = Facts {
+        let facts = PictureInfo {
             format,
             width: still.width,
             height: still.height,
@@ -154,14 +154,14 @@ impl<'a> Picture<'a> {
     }
 
     /// The properties of the picture.
-    pub fn facts(&self) -> &Facts {
+    pub fn facts(&self) -> &PictureInfo {
         &self.facts
     }
 
     /// It as a still picture: the first frame of an animation.
     #[must_use]
     pub fn into_still(self) -> Self {
-        let facts = Facts { is_animated: false, ..self.facts };
+        let facts = PictureInfo { is_animated: false, ..self.facts };
         Self { facts, still: self.still, animation: None }
     }
 
@@ -170,7 +170,11 @@ impl<'a> Picture<'a> {
     /// # Errors
     ///
     /// When the encoder fails.
-    pub fn render(&self, shape: Shape, output: Output) -> Result<Vec<u8>, ImageError> {
+    pub fn render(
+        &self,
+        shape: ResizeSpec,
+        output: PictureOutputFormat,
+    ) -> Result<Vec<u8>, ImageError> {
         self.render_until(shape, output, &|| false)
     }
 
@@ -181,17 +185,17 @@ impl<'a> Picture<'a> {
     /// [`ImageError::Late`], or the encoder fails.
     pub fn render_until(
         &self,
-        shape: Shape,
-        output: Output,
+        shape: ResizeSpec,
+        output: PictureOutputFormat,
         is_late: &dyn Fn() -> bool,
     ) -> Result<Vec<u8>, ImageError> {
         if is_late() {
             return Err(ImageError::Late);
         }
         match (output, &self.animation) {
-            (Output::Jpeg, _) => jpeg(&shape.cut(&self.still)?.flattened()),
-            (Output::Webp, None) => webp::still(&shape.cut(&self.still)?),
-            (Output::Webp, Some(source)) => self.animated(shape, source, is_late),
+            (PictureOutputFormat::Jpeg, _) => jpeg(&shape.cut(&self.still)?.flattened()),
+            (PictureOutputFormat::Webp, None) => webp::still(&shape.cut(&self.still)?),
+            (PictureOutputFormat::Webp, Some(source)) => self.animated(shape, source, is_late),
         }
     }
 
@@ -200,18 +204,18 @@ impl<'a> Picture<'a> {
     /// # Errors
     ///
     /// When scaling fails.
-    pub fn pixels(&self, shape: Shape) -> Result<Pixels, ImageError> {
+    pub fn pixels(&self, shape: ResizeSpec) -> Result<Pixels, ImageError> {
         let Canvas { width, height, pixels, .. } = shape.cut(&self.still)?.flattened();
         Ok(Pixels { width, height, rgb: pixels })
     }
 
     fn animated(
         &self,
-        shape: Shape,
-        source: &Source<'_>,
+        shape: ResizeSpec,
+        source: &AnimationSource<'_>,
         is_late: &dyn Fn() -> bool,
     ) -> Result<Vec<u8>, ImageError> {
-        let mut animation: Option<Animation> = None;
+        let mut animation: Option<WebpAnimation> = None;
         for frame in frames::decode(source.bytes, self.facts.format)? {
             if is_late() {
                 return Err(ImageError::Late);
@@ -222,7 +226,7 @@ impl<'a> Picture<'a> {
             }
             match &mut animation {
                 Some(animation) => animation.push(canvas, frame.duration)?,
-                None => animation = Some(Animation::new(canvas, frame.duration)),
+                None => animation = Some(WebpAnimation::new(canvas, frame.duration)),
             }
         }
         animation.ok_or_else(|| ImageError::damaged("no complete frame"))?.finish()
@@ -235,7 +239,7 @@ impl fmt::Debug for Picture<'_> {
     }
 }
 
-impl Shape {
+impl ResizeSpec {
     fn cut(self, canvas: &Canvas) -> Result<Canvas, ImageError> {
         let Canvas { width, height, .. } = *canvas;
         match self {

@@ -1,6 +1,6 @@
 //! Chunks of PNG files. Source: the specification of PNG, third edition, section 5.
 
-use crate::memory::{Header, number};
+use crate::memory::{DecodeCost, number};
 
 /// Bytes before the first chunk.
 const SIGNATURE_BYTES: usize = 8;
@@ -21,13 +21,13 @@ fn chunks(file: &[u8]) -> impl Iterator<Item = (&[u8; 4], &[u8])> {
 }
 
 /// What a file says of its pixels. Grey and palettes count as RGB.
-pub(crate) fn header(file: &[u8]) -> Option<Header> {
+pub(crate) fn header(file: &[u8]) -> Option<DecodeCost> {
     let (_, data) = chunks(file).find(|(name, _)| *name == b"IHDR")?;
     let (size, depth) = ((number(data, 0, 4)?, number(data, 4, 4)?), number(data, 8, 1)?.max(8));
     let has_alpha = number(data, 9, 1)? >= 4 || chunks(file).any(|(name, _)| name == b"tRNS");
     let pixel_bits = depth * (3 + u64::from(has_alpha));
     // Grey and 16 bits are converted in a copy.
-    Some(Header { size, pixel_bits, scratch_bits: pixel_bits / 2, filter_bytes: 0, has_alpha })
+    Some(DecodeCost { size, pixel_bits, scratch_bits: pixel_bits / 2, filter_bytes: 0, has_alpha })
 }
 
 /// How many frames a file has.

@@ -1,6 +1,6 @@
 //! Directories of TIFF files, which Exif data and the raw formats of cameras are too. Source: TIFF 6.0, section 2; Exif 2.32.
 
-use crate::memory::Header;
+use crate::memory::DecodeCost;
 
 /// Bytes of an entry: its tag, its type, a count, and a value of up to four bytes.
 const ENTRY_BYTES: usize = 12;
@@ -30,7 +30,7 @@ const RULE: u16 = 1;
 
 /// Whether a file is one picture that can be decoded, and neither a document of several pages nor a raw file that begins with a preview.
 pub(crate) fn is_one_picture(file: &[u8]) -> bool {
-    Directory::first(file).is_some_and(|it| {
+    TiffDirectory::first(file).is_some_and(|it| {
         let is_preview = it.number(SUBFILE_TYPE).is_some_and(|it| it & 1 == 1);
         let has_more = [SUB_DIRECTORIES, DNG_VERSION].iter().any(|tag| it.value(*tag).is_some());
         let compression = it.value(COMPRESSION).and_then(|it| ordered(file, &it));
@@ -40,27 +40,27 @@ pub(crate) fn is_one_picture(file: &[u8]) -> bool {
 }
 
 /// What a file says of its pixels. It counts as one strip with 16 bits a channel.
-pub(crate) fn header(file: &[u8]) -> Option<Header> {
-    let first = Directory::first(file)?;
+pub(crate) fn header(file: &[u8]) -> Option<DecodeCost> {
+    let first = TiffDirectory::first(file)?;
     let size = (u64::from(first.number(WIDTH)?), u64::from(first.number(HEIGHT)?));
     let channels = u64::from(first.number(CHANNELS).unwrap_or(1).min(5));
     let (pixel_bits, has_alpha) = (16 * channels, !matches!(channels, 1 | 3));
-    Some(Header { size, pixel_bits, scratch_bits: pixel_bits, filter_bytes: 0, has_alpha })
+    Some(DecodeCost { size, pixel_bits, scratch_bits: pixel_bits, filter_bytes: 0, has_alpha })
 }
 
 /// Whether Exif data says that the colours are Adobe RGB. Cameras say it so, and embed no profile.
 pub(crate) fn is_adobe_rgb(exif: &[u8]) -> bool {
-    let rule = || Directory::first(exif)?.inner(EXIF)?.inner(INTEROPERABILITY)?.value(RULE);
+    let rule = || TiffDirectory::first(exif)?.inner(EXIF)?.inner(INTEROPERABILITY)?.value(RULE);
     rule() == Some(*b"R03\0")
 }
 
-struct Directory<'a> {
+struct TiffDirectory<'a> {
     file: &'a [u8],
     entries: &'a [u8],
     is_last: bool,
 }
 
-impl<'a> Directory<'a> {
+impl<'a> TiffDirectory<'a> {
     fn first(file: &'a [u8]) -> Option<Self> {
         Self::at(file, u32::from_be_bytes(ordered(file, file.get(4..)?)?))
     }

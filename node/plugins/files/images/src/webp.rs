@@ -7,7 +7,7 @@ use webp::{Encoder, PixelLayout, WebPConfig};
 
 use crate::ImageError;
 use crate::canvas::{Area, Canvas, Channels};
-use crate::container::{self, Chunk};
+use crate::container::{self, WebpChunk};
 
 /// Quality of lossy WebP, of 100. Looks like JPEG at 80, and takes two thirds of its bytes.
 const QUALITY: f32 = 76.0;
@@ -40,7 +40,7 @@ fn encode(canvas: &Canvas, effort: i32) -> Result<Vec<u8>, ImageError> {
 }
 
 /// An animation that is being encoded.
-pub(crate) struct Animation {
+pub(crate) struct WebpAnimation {
     /// The last frame.
     last: Canvas,
     /// The part of it that is not written yet, and for how long it is shown.
@@ -50,7 +50,7 @@ pub(crate) struct Animation {
     chunks: Vec<u8>,
 }
 
-impl Animation {
+impl WebpAnimation {
     /// Begins with the first frame.
     pub(crate) fn new(first: Canvas, duration: Duration) -> Self {
         let whole = Area { left: 0, top: 0, width: first.width, height: first.height };
@@ -80,9 +80,9 @@ impl Animation {
         about.extend(three_bytes(self.last.width - 1));
         about.extend(three_bytes(self.last.height - 1));
         let mut all = Vec::with_capacity(self.chunks.len() + 32);
-        container::push(&mut all, Chunk { name: *b"VP8X", data: &about });
+        container::push(&mut all, WebpChunk { name: *b"VP8X", data: &about });
         // A transparent background, and no end.
-        container::push(&mut all, Chunk { name: *b"ANIM", data: &[0; 6] });
+        container::push(&mut all, WebpChunk { name: *b"ANIM", data: &[0; 6] });
         all.extend(self.chunks);
         Ok(container::file(&all))
     }
@@ -105,7 +105,7 @@ impl Animation {
                 container::push(&mut frame, chunk);
             }
         }
-        container::push(&mut self.chunks, Chunk { name: *b"ANMF", data: &frame });
+        container::push(&mut self.chunks, WebpChunk { name: *b"ANMF", data: &frame });
         Ok(())
     }
 }

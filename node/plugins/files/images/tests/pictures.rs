@@ -14,12 +14,14 @@ use image::{
     Rgb, RgbImage, Rgba, RgbaImage,
 };
 use images::limits::{ANIMATION_PIXELS_MAX, FILE_BYTES_MAX, FRAMES_MAX};
-use images::{Decoded, Format, ImageError, Output, Picture, Shape, second_try};
+use images::{
+    DecodedImage, ImageError, InputFormat, Picture, PictureOutputFormat, ResizeSpec, second_try,
+};
 use moxcms::{
     ColorProfile, DataColorSpace, LutDataType, LutStore, LutType, LutWarehouse, Matrix3d,
     ProfileClass,
 };
-use testkit::{Scans, flat_jpeg, jpeg_segment};
+use testkit::{JpegScanLayout, flat_jpeg, jpeg_segment};
 
 const RED: Rgb<u8> = Rgb([220, 30, 20]);
 const BLUE: Rgb<u8> = Rgb([20, 40, 210]);
@@ -123,8 +125,8 @@ fn every_turn_of_a_camera_becomes_upright_without_metadata() {
         assert!(file.windows(6).any(|it| it == b"SECRET"));
         let picture = Picture::read(&file).unwrap();
         assert_eq!((picture.facts().width, picture.facts().height), (60, 40), "turn {turn}");
-        for output in [Output::Jpeg, Output::Webp] {
-            let shown = picture.render(Shape::Whole, output).unwrap();
+        for output in [PictureOutputFormat::Jpeg, PictureOutputFormat::Webp] {
+            let shown = picture.render(ResizeSpec::Whole, output).unwrap();
             assert!(!shown.windows(6).any(|it| it == b"SECRET"));
             let shown = decode(&shown).to_rgb8();
             assert_near(*shown.get_pixel(10, 10), Rgb([255; 3]), 12);
@@ -139,12 +141,16 @@ fn colours_of_a_wide_profile_become_srgb() {
     let wide = RgbImage::from_pixel(32, 32, Rgb([200, 100, 50]));
     let profile = ColorProfile::new_display_p3().encode().unwrap();
     let file = jpeg(&wide, None, Some(profile));
-    let shown = Picture::read(&file).unwrap().render(Shape::Whole, Output::Jpeg).unwrap();
+    let shown =
+        Picture::read(&file).unwrap().render(ResizeSpec::Whole, PictureOutputFormat::Jpeg).unwrap();
     // Computed by hand from the primaries of Display P3 and sRGB.
     assert_near(*decode(&shown).to_rgb8().get_pixel(16, 16), Rgb([215, 95, 33]), 6);
 
     let damaged = jpeg(&wide, None, Some(b"no profile at all".to_vec()));
-    let shown = Picture::read(&damaged).unwrap().render(Shape::Whole, Output::Jpeg).unwrap();
+    let shown = Picture::read(&damaged)
+        .unwrap()
+        .render(ResizeSpec::Whole, PictureOutputFormat::Jpeg)
+        .unwrap();
     assert_near(*decode(&shown).to_rgb8().get_pixel(16, 16), Rgb([200, 100, 50]), 6);
 }
 
@@ -152,7 +158,8 @@ fn colours_of_a_wide_profile_become_srgb() {
 fn colours_of_print_become_srgb() {
     // 16 × 16 pixels of the red above in CMYK, which no encoder here writes.
     let file = include_bytes!("cmyk.jpg");
-    let shown = Picture::read(file).unwrap().render(Shape::Whole, Output::Jpeg).unwrap();
+    let shown =
+        Picture::read(file).unwrap().render(ResizeSpec::Whole, PictureOutputFormat::Jpeg).unwrap();
     assert_near(*decode(&shown).to_rgb8().get_pixel(8, 8), RED, 8);
 }
 
@@ -161,21 +168,23 @@ fn sizes_keep_proportions_and_never_enlarge() {
     let file = encoded(&flag().into(), ImageFormat::Png);
     let picture = Picture::read(&file).unwrap();
     let cases = [
-        (Shape::Whole, (60, 40)),
-        (Shape::Within { width: 30 }, (30, 20)),
-        (Shape::Within { width: 400 }, (60, 40)),
-        (Shape::Square { side: 20 }, (20, 20)),
-        (Shape::Square { side: 160 }, (40, 40)),
+        (ResizeSpec::Whole, (60, 40)),
+        (ResizeSpec::Within { width: 30 }, (30, 20)),
+        (ResizeSpec::Within { width: 400 }, (60, 40)),
+        (ResizeSpec::Square { side: 20 }, (20, 20)),
+        (ResizeSpec::Square { side: 160 }, (40, 40)),
     ];
     for (shape, size) in cases {
-        for output in [Output::Jpeg, Output::Webp] {
+        for output in [PictureOutputFormat::Jpeg, PictureOutputFormat::Webp] {
             let shown = decode(&picture.render(shape, output).unwrap());
             assert_eq!((shown.width(), shown.height()), size, "{shape:?} {output:?}");
         }
     }
     // The middle, not the left side with its white corner.
-    let square =
-        decode(&picture.render(Shape::Square { side: 40 }, Output::Webp).unwrap()).to_rgb8();
+    let square = decode(
+        &picture.render(ResizeSpec::Square { side: 40 }, PictureOutputFormat::Webp).unwrap(),
+    )
+    .to_rgb8();
     assert_near(*square.get_pixel(30, 10), RED, 12);
     assert_near(*square.get_pixel(4, 4), Rgb([255; 3]), 12);
     assert_near(*square.get_pixel(14, 10), RED, 12);
@@ -188,9 +197,11 @@ fn transparency_is_kept_in_webp_and_white_in_jpeg() {
     let file = encoded(&image.into(), ImageFormat::Png);
     let picture = Picture::read(&file).unwrap();
     assert!(!picture.facts().is_opaque);
-    let webp = decode(&picture.render(Shape::Whole, Output::Webp).unwrap()).to_rgba8();
+    let webp =
+        decode(&picture.render(ResizeSpec::Whole, PictureOutputFormat::Webp).unwrap()).to_rgba8();
     assert_eq!((webp.get_pixel(5, 5)[3], webp.get_pixel(35, 5)[3]), (0, 255));
-    let jpeg = decode(&picture.render(Shape::Whole, Output::Jpeg).unwrap()).to_rgb8();
+    let jpeg =
+        decode(&picture.render(ResizeSpec::Whole, PictureOutputFormat::Jpeg).unwrap()).to_rgb8();
     assert_near(*jpeg.get_pixel(5, 5), Rgb([255; 3]), 8);
 
     let opaque =
@@ -207,7 +218,7 @@ fn animations_become_animated_webp() {
     let picture = Picture::read(&file).unwrap();
     assert!(picture.facts().is_animated);
 
-    let webp = picture.render(Shape::Within { width: 40 }, Output::Webp).unwrap();
+    let webp = picture.render(ResizeSpec::Within { width: 40 }, PictureOutputFormat::Webp).unwrap();
     let decoder = WebPDecoder::new(Cursor::new(&webp)).unwrap();
     assert!(decoder.has_animation());
     let shown = decoder.into_frames().collect_frames().unwrap();
@@ -224,12 +235,13 @@ fn animations_become_animated_webp() {
 
     // What is animated WebP stays so.
     let again = Picture::read(&webp).unwrap();
-    assert_eq!((again.facts().format, again.facts().is_animated), (Format::Webp, true));
-    let again = again.render(Shape::Whole, Output::Webp).unwrap();
+    assert_eq!((again.facts().format, again.facts().is_animated), (InputFormat::Webp, true));
+    let again = again.render(ResizeSpec::Whole, PictureOutputFormat::Webp).unwrap();
     assert!(WebPDecoder::new(Cursor::new(&again)).unwrap().has_animation());
 
     // Elsewhere it is its first frame.
-    let still = decode(&picture.render(Shape::Whole, Output::Jpeg).unwrap()).to_rgb8();
+    let still =
+        decode(&picture.render(ResizeSpec::Whole, PictureOutputFormat::Jpeg).unwrap()).to_rgb8();
     assert_near(*still.get_pixel(5, 25), Rgb([10, 200, 30]), 25);
 }
 
@@ -238,7 +250,7 @@ fn an_animation_that_is_cut_off_ends_earlier() {
     let file = gif(&moving(6), Duration::from_millis(80));
     let cut = &file[..file.len() * 3 / 4];
     let picture = Picture::read(cut).unwrap();
-    let webp = picture.render(Shape::Whole, Output::Webp).unwrap();
+    let webp = picture.render(ResizeSpec::Whole, PictureOutputFormat::Webp).unwrap();
     let frames = WebPDecoder::new(Cursor::new(&webp)).unwrap().into_frames().collect_frames();
     assert!((2..6).contains(&frames.unwrap().len()));
 }
@@ -340,13 +352,24 @@ fn a_deadline_ends_the_work_between_frames_and_sizes() {
     let picture = Picture::read(&file).unwrap();
     let looks = Cell::new(0);
     let is_late = || looks.replace(looks.get() + 1) >= 3;
-    assert_eq!(picture.render_until(Shape::Whole, Output::Webp, &is_late), Err(ImageError::Late));
+    assert_eq!(
+        picture.render_until(ResizeSpec::Whole, PictureOutputFormat::Webp, &is_late),
+        Err(ImageError::Late)
+    );
     assert_eq!(looks.get(), 4, "no later frame is begun");
-    assert_eq!(picture.render_until(Shape::Whole, Output::Jpeg, &is_late), Err(ImageError::Late));
+    assert_eq!(
+        picture.render_until(ResizeSpec::Whole, PictureOutputFormat::Jpeg, &is_late),
+        Err(ImageError::Late)
+    );
 }
 
 fn colour(picture: &Picture<'_>) -> Rgb<u8> {
-    Rgb(*picture.pixels(Shape::Whole).expect("it has pixels").rgb.first_chunk().expect("a pixel"))
+    Rgb(*picture
+        .pixels(ResizeSpec::Whole)
+        .expect("it has pixels")
+        .rgb
+        .first_chunk()
+        .expect("a pixel"))
 }
 
 #[test]
@@ -392,7 +415,7 @@ fn inks_become_colours_by_the_profile_of_the_press() {
     for (transform, values) in [(0, [0, 255, 255, 255]), (2, [76, 85, 255, 255])] {
         let adobe = jpeg_segment(0xee, &[&b"Adobe\0\x64\0\0\0\0"[..], &[transform]].concat());
         let segments = [adobe, profile.clone()].concat();
-        let file = flat_jpeg((32, 16), &values.map(|it| (1, it)), Scans::One, &segments);
+        let file = flat_jpeg((32, 16), &values.map(|it| (1, it)), JpegScanLayout::One, &segments);
         assert_near(colour(&Picture::read(&file).unwrap()), Rgb([119; 3]), 8);
     }
 }
@@ -400,12 +423,12 @@ fn inks_become_colours_by_the_profile_of_the_press() {
 #[test]
 fn other_formats_and_unusual_files_get_a_second_try() {
     let flat = |size, scans| flat_jpeg(size, &[(2, 120), (1, 94), (1, 185)], scans, &[]);
-    let whole = flat((32, 32), Scans::One);
+    let whole = flat((32, 32), JpegScanLayout::One);
     assert_near(colour(&Picture::read(&whole).unwrap()), Rgb([200, 90, 60]), 3);
     let cases: [(&[u8], bool); 7] = [
-        (&flat_jpeg((32, 32), &[(1, 120), (2, 94), (2, 185)], Scans::One, &[]), true),
-        (&flat((32, 32), Scans::PerComponent), true),
-        (&flat((8_160, 6_144), Scans::One), true),
+        (&flat_jpeg((32, 32), &[(1, 120), (2, 94), (2, 185)], JpegScanLayout::One, &[]), true),
+        (&flat((32, 32), JpegScanLayout::PerComponent), true),
+        (&flat((8_160, 6_144), JpegScanLayout::One), true),
         (&whole[..whole.len() - 2], true),
         (b"\0\0\0\x18ftypheic", true),
         (b"II*\0 and no directory", false),
@@ -419,7 +442,7 @@ fn other_formats_and_unusual_files_get_a_second_try() {
 
 #[test]
 fn what_another_process_has_decoded_becomes_upright_and_srgb() {
-    let decoded = |profile, primaries| Decoded {
+    let decoded = |profile, primaries| DecodedImage {
         width: 2,
         height: 1,
         rgba: [200, 100, 50, 255].repeat(2),
@@ -437,5 +460,7 @@ fn what_another_process_has_decoded_becomes_upright_and_srgb() {
         assert_eq!((picture.facts().width, picture.facts().is_opaque), (width, true));
         assert_near(colour(&picture), Rgb(expected), 4);
     }
-    assert!(Picture::of_decoded(heic, Decoded { height: 2, ..decoded(Vec::new(), 2) }).is_err());
+    assert!(
+        Picture::of_decoded(heic, DecodedImage { height: 2, ..decoded(Vec::new(), 2) }).is_err()
+    );
 }

@@ -5,11 +5,11 @@ use std::io::Write;
 use ffmpeg_next::error::EAGAIN;
 use ffmpeg_next::format::{Sample, sample};
 use ffmpeg_next::{ChannelLayout, Dictionary, Error, Packet, Rational, codec, encoder, frame};
-use transcode::{Frame, MadeTrack, write_frame};
+use transcode::{MadeTrack, OutputFrameMessage, write_frame};
 
 use crate::codecs;
-use crate::failure::Failure;
-use crate::mp4::Mp4;
+use crate::failure::OrderFailure;
+use crate::mp4::Mp4Muxer;
 
 /// Samples per second, which are also the ticks of a track.
 pub(crate) const SAMPLES_PER_SECOND: u32 = 48_000;
@@ -24,9 +24,9 @@ const BITS_PER_SECOND: &str = "128000";
 const CODEC: &str = "mp4a.40.2";
 
 /// Sound that is being encoded.
-pub(crate) struct Encoding {
+pub(crate) struct AacEncoder {
     encoder: encoder::audio::Encoder,
-    mp4: Mp4,
+    mp4: Mp4Muxer,
     segment_samples: i64,
     /// Length of the track, in samples, as far as it is known. For progress.
     length: i64,
@@ -36,11 +36,11 @@ pub(crate) struct Encoding {
     written: u32,
 }
 
-impl Encoding {
+impl AacEncoder {
     /// Begins a track of about `length` samples.
-    pub(crate) fn begin(segment_seconds: u32, length: i64) -> Result<Self, Failure> {
+    pub(crate) fn begin(segment_seconds: u32, length: i64) -> Result<Self, OrderFailure> {
         let encoder = open()?;
-        let mp4 = Mp4::begin(&encoder, SAMPLES_PER_SECOND)?;
+        let mp4 = Mp4Muxer::begin(&encoder, SAMPLES_PER_SECOND)?;
         let segment_samples = i64::from(segment_seconds.max(1)) * i64::from(SAMPLES_PER_SECOND);
         Ok(Self { encoder, mp4, segment_samples, length, ends_at: segment_samples, written: 0 })
     }
@@ -55,7 +55,7 @@ impl Encoding {
         &mut self,
         frame: &frame::Audio,
         out: &mut dyn Write,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), OrderFailure> {
         self.encoder.send_frame(frame).map_err(failed)?;
         self.write(out)
     }
@@ -65,14 +65,14 @@ impl Encoding {
         mut self,
         damaged: u64,
         out: &mut dyn Write,
-    ) -> Result<MadeTrack, Failure> {
+    ) -> Result<MadeTrack, OrderFailure> {
         self.encoder.send_eof().map_err(failed)?;
         self.write(out)?;
         self.end_segment(out)?;
         self.mp4.finish(|_| Some(CODEC.to_owned()), damaged, out)
     }
 
-    fn write(&mut self, out: &mut dyn Write) -> Result<(), Failure> {
+    fn write(&mut self, out: &mut dyn Write) -> Result<(), OrderFailure> {
         let mut packet = Packet::empty();
         loop {
             match self.encoder.receive_packet(&mut packet) {
@@ -92,16 +92,16 @@ impl Encoding {
         }
     }
 
-    fn end_segment(&mut self, out: &mut dyn Write) -> Result<(), Failure> {
+    fn end_segment(&mut self, out: &mut dyn Write) -> Result<(), OrderFailure> {
         self.mp4.end_segment(self.written, out)?;
         self.written = 0;
         let done = (1_000 * self.ends_at / self.length.max(1)).clamp(0, 1_000);
-        write_frame(out, &Frame::Progress(u16::try_from(done).unwrap_or(1_000)))?;
+        write_frame(out, &OutputFrameMessage::Progress(u16::try_from(done).unwrap_or(1_000)))?;
         Ok(())
     }
 }
 
-fn open() -> Result<encoder::audio::Encoder, Failure> {
+fn open() -> Result<encoder::audio::Encoder, OrderFailure> {
     let codec = codecs::encoder(codecs::AAC)?;
     let mut encoder = codec::Context::new_with_codec(codec).encoder().audio().map_err(failed)?;
     encoder.set_rate(i32::try_from(SAMPLES_PER_SECOND).unwrap_or(i32::MAX));
@@ -115,6 +115,6 @@ fn open() -> Result<encoder::audio::Encoder, Failure> {
     encoder.open_with(options).map_err(failed)
 }
 
-fn failed(error: Error) -> Failure {
-    Failure::Library("encoding AAC", error)
+fn failed(error: Error) -> OrderFailure {
+    OrderFailure::Library("encoding AAC", error)
 }

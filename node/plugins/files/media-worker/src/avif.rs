@@ -8,11 +8,11 @@ use std::sync::mpsc::{self, Sender};
 use ffmpeg_next::format::Pixel;
 use ffmpeg_next::format::context::StreamIo;
 use ffmpeg_next::{Codec, Dictionary, Error, Packet, Rational, codec, encoder, format, frame};
-use transcode::{Frame, write_frame};
+use transcode::{OutputFrameMessage, write_frame};
 
 use crate::codecs;
-use crate::failure::Failure;
-use crate::filters::{Filters, Look, Turn};
+use crate::failure::OrderFailure;
+use crate::filters::{FilterChain, FrameFormat, FrameRotation};
 
 /// Bytes of a pixel in the file.
 const PIXEL_BYTES: usize = 3;
@@ -35,19 +35,20 @@ pub(crate) fn avif(
     width: u32,
     height: u32,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<(), OrderFailure> {
     let mut picture = frame::Video::new(Pixel::RGB24, width, height);
     let stride = picture.stride(0);
     for row in picture.data_mut(0).chunks_mut(stride) {
         file.read_exact(&mut row[..width as usize * PIXEL_BYTES])?;
     }
-    let (turn, pixel_aspect) = (Turn::default(), Rational(1, 1));
-    let look = Look { width, height, turn, pixel_aspect, is_hdr: false, pixel: Pixel::YUV420P };
-    let mut picture = Filters::new(look).run(&picture)?;
+    let (turn, pixel_aspect) = (FrameRotation::default(), Rational(1, 1));
+    let look =
+        FrameFormat { width, height, turn, pixel_aspect, is_hdr: false, pixel: Pixel::YUV420P };
+    let mut picture = FilterChain::new(look).run(&picture)?;
     picture.set_pts(Some(0));
     let encoded = encode(codecs::encoder(codecs::AV1)?, &picture);
-    let encoded = encoded.map_err(|it| Failure::Library("encoding AVIF", it))?;
-    Ok(write_frame(out, &Frame::Data(encoded))?)
+    let encoded = encoded.map_err(|it| OrderFailure::Library("encoding AVIF", it))?;
+    Ok(write_frame(out, &OutputFrameMessage::Data(encoded))?)
 }
 
 fn encode(codec: Codec, picture: &frame::Video) -> Result<Vec<u8>, Error> {

@@ -4,13 +4,12 @@ use std::fmt::Write as _;
 use std::io::Write;
 
 use ffmpeg_next::{Rescale, media};
-use transcode::{Frame, write_frame};
+use transcode::{OutputFrameMessage, write_frame};
 
-use crate::codecs;
-use crate::failure::{Failure, Refusal};
-use crate::foreign;
+use crate::failure::{MediaRefusal, OrderFailure};
 use crate::limits::CAPTIONS_BYTES_MAX;
-use crate::source::Source;
+use crate::source::MediaInput;
+use crate::{codecs, foreign};
 
 /// What a file begins with. The second line says where 0 is on the scale of the picture and the sound, which are a second
 /// late, in ticks of 1/90,000 s.
@@ -24,10 +23,10 @@ const FIELDS: usize = 8;
 
 /// Writes the captions of a track.
 pub(crate) fn captions(
-    mut source: Source,
+    mut source: MediaInput,
     stream: u32,
     out: &mut dyn Write,
-) -> Result<(), Failure> {
+) -> Result<(), OrderFailure> {
     let picture = source.picture()?;
     let track = source.track_of(stream, media::Type::Subtitle)?;
     let begins_at = picture.starts_at.rescale(picture.time_base, (1, 1_000));
@@ -47,10 +46,10 @@ pub(crate) fn captions(
             write!(text, "\n{at} --> {until}\n{}\n", lines.join("\n")).expect("a string takes all");
         }
         if text.len() > CAPTIONS_BYTES_MAX {
-            return Err(Refusal::CaptionsSize.into());
+            return Err(MediaRefusal::CaptionsSize.into());
         }
     }
-    write_frame(out, &Frame::Data(text.into_bytes()))?;
+    write_frame(out, &OutputFrameMessage::Data(text.into_bytes()))?;
     Ok(())
 }
 

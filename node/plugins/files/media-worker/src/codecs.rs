@@ -2,9 +2,9 @@
 
 use ffmpeg_next::{Codec, Dictionary, codec, decoder, encoder, format, media};
 
-use crate::failure::{Failure, Refusal};
+use crate::failure::{MediaRefusal, OrderFailure};
 use crate::limits::PIXELS_MAX;
-use crate::source::{Source, Track};
+use crate::source::{InputTrack, MediaInput};
 
 /// Encoder of H.264.
 pub(crate) const H264: &str = "libx264";
@@ -43,28 +43,31 @@ pub(crate) fn decoder_of(id: codec::Id) -> Option<Codec> {
 }
 
 /// Opens the decoder for a track.
-pub(crate) fn open(source: &Source, track: &Track) -> Result<decoder::Opened, Failure> {
+pub(crate) fn open(
+    source: &MediaInput,
+    track: &InputTrack,
+) -> Result<decoder::Opened, OrderFailure> {
     let stream = source.input.stream(track.index).expect("a track is a stream of its file");
     let unusual = match stream.parameters().medium() {
-        media::Type::Audio => Refusal::SoundCodec,
-        media::Type::Subtitle => Refusal::CaptionsCodec,
+        media::Type::Audio => MediaRefusal::SoundCodec,
+        media::Type::Subtitle => MediaRefusal::CaptionsCodec,
         media::Type::Video | media::Type::Data | media::Type::Attachment | media::Type::Unknown => {
-            Refusal::Codec
+            MediaRefusal::Codec
         }
     };
     let codec = decoder_of(stream.parameters().id()).ok_or(unusual)?;
     let context = codec::Context::from_parameters(stream.parameters());
-    let mut decoder = context.map_err(|it| Failure::of_input(it, unusual))?.decoder();
+    let mut decoder = context.map_err(|it| OrderFailure::of_input(it, unusual))?.decoder();
     decoder.set_packet_time_base(track.time_base);
     let mut options = Dictionary::new();
     options.set("threads", "1");
     options.set("max_pixels", &PIXELS_MAX.to_string());
-    decoder.open_as_with(codec, options).map_err(|it| Failure::of_input(it, unusual))
+    decoder.open_as_with(codec, options).map_err(|it| OrderFailure::of_input(it, unusual))
 }
 
 /// An encoder by its name.
-pub(crate) fn encoder(name: &'static str) -> Result<Codec, Failure> {
-    encoder::find_by_name(name).ok_or(Failure::NoEncoder(name))
+pub(crate) fn encoder(name: &'static str) -> Result<Codec, OrderFailure> {
+    encoder::find_by_name(name).ok_or(OrderFailure::NoEncoder(name))
 }
 
 /// Essential codecs and formats that the libraries lack.

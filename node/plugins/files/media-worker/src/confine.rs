@@ -5,7 +5,7 @@
 
 use std::{fs, io};
 
-use ::confine::Limits;
+use ::confine::ProcessLimits;
 
 use crate::foreign;
 use crate::limits::{ADDRESS_BYTES_MAX, CPU_SECONDS_MAX};
@@ -18,7 +18,7 @@ pub(crate) fn confine(memory_bytes_max: Option<u64>) -> io::Result<Vec<&'static 
     if !foreign::enter_namespaces() {
         lacking.push("namespaces");
     }
-    let limits = Limits { address_bytes, cpu_seconds: Some(CPU_SECONDS_MAX) };
+    let limits = ProcessLimits { address_bytes, cpu_seconds: Some(CPU_SECONDS_MAX) };
     lacking.extend(::confine::confine(limits)?);
     Ok(lacking)
 }

@@ -4,27 +4,31 @@ use ffmpeg_next::error::EAGAIN;
 use ffmpeg_next::{Error, Frame, decoder};
 
 use crate::codecs;
-use crate::failure::{Failure, Refusal};
-use crate::source::{Source, Track};
+use crate::failure::{MediaRefusal, OrderFailure};
+use crate::source::{InputTrack, MediaInput};
 
 /// A decoder with its track.
-pub(crate) struct Decoding {
+pub(crate) struct TrackDecoder {
     decoder: decoder::Opened,
-    track: Track,
+    track: InputTrack,
     /// Whether the decoder has had a packet.
     is_fed: bool,
     /// Packets and frames that could not be decoded.
     pub(crate) damaged: u64,
 }
 
-impl Decoding {
+impl TrackDecoder {
     /// Begins to decode a track wherever its file is read.
-    pub(crate) fn begin(source: &Source, track: Track) -> Result<Self, Failure> {
+    pub(crate) fn begin(source: &MediaInput, track: InputTrack) -> Result<Self, OrderFailure> {
         Ok(Self { decoder: codecs::open(source, &track)?, track, is_fed: false, damaged: 0 })
     }
 
     /// Puts the next frame into `frame`. False at the end.
-    pub(crate) fn next(&mut self, source: &mut Source, frame: &mut Frame) -> Result<bool, Failure> {
+    pub(crate) fn next(
+        &mut self,
+        source: &mut MediaInput,
+        frame: &mut Frame,
+    ) -> Result<bool, OrderFailure> {
         loop {
             match self.decoder.receive_frame(frame) {
                 Ok(()) => return Ok(true),
@@ -39,7 +43,11 @@ impl Decoding {
     ///
     /// The first packet of the file is never skipped: it alone names the encoder, whose known defects the decoder makes
     /// up for.
-    pub(crate) fn seek(&mut self, source: &mut Source, target: i64) -> Result<(), Failure> {
+    pub(crate) fn seek(
+        &mut self,
+        source: &mut MediaInput,
+        target: i64,
+    ) -> Result<(), OrderFailure> {
         if !self.is_fed {
             self.feed(source)?;
         }
@@ -47,7 +55,7 @@ impl Decoding {
         source.seek(&self.track, target)
     }
 
-    fn feed(&mut self, source: &mut Source) -> Result<(), Failure> {
+    fn feed(&mut self, source: &mut MediaInput) -> Result<(), OrderFailure> {
         self.is_fed = true;
         let sent = match source.read(&self.track)? {
             Some(packet) => self.decoder.send_packet(&packet),
@@ -57,10 +65,10 @@ impl Decoding {
     }
 
     /// Goes on behind damage, but not behind a failure of the machine.
-    fn note(&mut self, error: Error) -> Result<(), Failure> {
+    fn note(&mut self, error: Error) -> Result<(), OrderFailure> {
         self.damaged += 1;
-        let failure = Failure::of_input(error, Refusal::Damaged);
-        let is_damage = matches!(failure, Failure::Refused(Refusal::Damaged));
+        let failure = OrderFailure::of_input(error, MediaRefusal::Damaged);
+        let is_damage = matches!(failure, OrderFailure::Refused(MediaRefusal::Damaged));
         if is_damage { Ok(()) } else { Err(failure) }
     }
 }

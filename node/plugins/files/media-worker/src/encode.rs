@@ -7,40 +7,40 @@ use std::io::Write;
 
 use ffmpeg_next::format::Pixel;
 use ffmpeg_next::{Rescale, frame};
-use transcode::{EncodeOrder, Frame, MadeTrack, Report, write_frame};
+use transcode::{EncodeOrder, MadeTrack, OutputFrameMessage, Report, write_frame};
 
-use crate::decoding::Decoding;
-use crate::failure::{Failure, Refusal};
-use crate::filters::{Filters, Look, Turn};
+use crate::decoding::TrackDecoder;
+use crate::failure::{MediaRefusal, OrderFailure};
+use crate::filters::{FilterChain, FrameFormat, FrameRotation};
 use crate::foreign;
-use crate::h264::Encoding;
+use crate::h264::H264Encoder;
 use crate::length::count_frames;
 use crate::rate::frame_length;
-use crate::source::{Source, Track};
+use crate::source::{InputTrack, MediaInput};
 
 /// The pictures of a file by the numbers of output frames.
-struct Pictures {
-    source: Source,
-    track: Track,
-    decoding: Decoding,
+struct FrameSource {
+    source: MediaInput,
+    track: InputTrack,
+    decoding: TrackDecoder,
     order: EncodeOrder,
 }
 
 /// A size that the pictures are encoded in.
-struct Size {
-    filters: Filters,
-    encoding: Encoding,
+struct EncodedSize {
+    filters: FilterChain,
+    encoding: H264Encoder,
     /// What it has written while the sizes before it have the output.
     held: Vec<u8>,
 }
 
 /// Encodes the frames of the first order in the sizes of all. Reports each size but the last, which it returns.
 pub(crate) fn encode(
-    mut source: Source,
+    mut source: MediaInput,
     orders: &[EncodeOrder],
     out: &mut dyn Write,
-) -> Result<MadeTrack, Failure> {
-    let order = orders.first().ok_or(Refusal::NoPicture)?;
+) -> Result<MadeTrack, OrderFailure> {
+    let order = orders.first().ok_or(MediaRefusal::NoPicture)?;
     let track = source.picture()?;
     let from = order.from_frame;
     let to = if let Some(to) = order.to_frame {
@@ -50,20 +50,20 @@ pub(crate) fn encode(
         source.reopen()?;
         frames
     };
-    let stream = source.input.stream(track.index).ok_or(Refusal::NoPicture)?;
-    let (turn, pixel_aspect) = (Turn::of_stream(&stream), foreign::pixel_aspect(&stream));
+    let stream = source.input.stream(track.index).ok_or(MediaRefusal::NoPicture)?;
+    let (turn, pixel_aspect) = (FrameRotation::of_stream(&stream), foreign::pixel_aspect(&stream));
     let mut sizes = Vec::new();
     for order in orders {
         let EncodeOrder { width, height, is_hdr, .. } = *order;
-        let look = Look { width, height, turn, pixel_aspect, is_hdr, pixel: Pixel::YUV420P };
-        let encoding = Encoding::begin(order, from..to.max(from + 1))?;
-        sizes.push(Size { filters: Filters::new(look), encoding, held: Vec::new() });
+        let look = FrameFormat { width, height, turn, pixel_aspect, is_hdr, pixel: Pixel::YUV420P };
+        let encoding = H264Encoder::begin(order, from..to.max(from + 1))?;
+        sizes.push(EncodedSize { filters: FilterChain::new(look), encoding, held: Vec::new() });
     }
-    let frames_damaged = Pictures::open(source, track, order)?.encode(&mut sizes, out)?;
+    let frames_damaged = FrameSource::open(source, track, order)?.encode(&mut sizes, out)?;
     let mut made = None;
-    for Size { encoding, held, .. } in sizes {
+    for EncodedSize { encoding, held, .. } in sizes {
         if let Some(before) = made {
-            write_frame(out, &Frame::Report(Report::Track(before)))?;
+            write_frame(out, &OutputFrameMessage::Report(Report::Track(before)))?;
         }
         out.write_all(&held)?;
         made = Some(encoding.finish(frames_damaged, out)?);
@@ -71,11 +71,15 @@ pub(crate) fn encode(
     Ok(made.expect("there is an order"))
 }
 
-impl Pictures {
+impl FrameSource {
     /// Goes to where the first frame can be decoded.
-    fn open(mut source: Source, track: Track, order: &EncodeOrder) -> Result<Self, Failure> {
+    fn open(
+        mut source: MediaInput,
+        track: InputTrack,
+        order: &EncodeOrder,
+    ) -> Result<Self, OrderFailure> {
         source.read_only(track.index);
-        let mut decoding = Decoding::begin(&source, track)?;
+        let mut decoding = TrackDecoder::begin(&source, track)?;
         if order.from_frame > 0 {
             let from = i64::try_from(order.from_frame).unwrap_or(i64::MAX);
             let after = from.rescale(frame_length(order.rate), track.time_base);
@@ -85,7 +89,11 @@ impl Pictures {
     }
 
     /// Encodes each picture for as long as it is shown. Returns how many were damaged.
-    fn encode(&mut self, sizes: &mut [Size], out: &mut dyn Write) -> Result<u64, Failure> {
+    fn encode(
+        &mut self,
+        sizes: &mut [EncodedSize],
+        out: &mut dyn Write,
+    ) -> Result<u64, OrderFailure> {
         let (first, others) = sizes.split_first_mut().expect("there is an order");
         let mut shown: Option<(u64, frame::Video)> = None;
         let (mut damaged, mut damaged_before) = (0, 0);
@@ -93,7 +101,7 @@ impl Pictures {
             let mut next = frame::Video::empty();
             let is_there = self.decoding.next(&mut self.source, &mut next)?;
             if !is_there && shown.is_none() {
-                return Err(Refusal::PictureDamaged.into());
+                return Err(MediaRefusal::PictureDamaged.into());
             }
             let after = shown.as_ref().map_or(0, |(number, _)| number + 1);
             let number = if is_there { self.number(&next).unwrap_or(after) } else { u64::MAX };
@@ -106,7 +114,7 @@ impl Pictures {
             {
                 damaged += u64::from(frame.has_decode_errors());
                 first.encoding.show(first.filters.run(&frame)?, number, out)?;
-                for Size { filters, encoding, held } in &mut *others {
+                for EncodedSize { filters, encoding, held } in &mut *others {
                     encoding.show(filters.run(&frame)?, number, held)?;
                 }
             }

@@ -12,10 +12,10 @@ use crate::limits::{
 
 /// Why an order was not carried out.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Failure {
+pub(crate) enum OrderFailure {
     /// The file cannot be used. Another attempt would not help.
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] MediaRefusal),
     /// The argument is no order.
     #[error("expected an order as JSON, or `check`: {0}")]
     Order(serde_json::Error),
@@ -32,7 +32,7 @@ pub(crate) enum Failure {
 
 /// Why a file cannot be used.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub(crate) enum Refusal {
+pub(crate) enum MediaRefusal {
     /// It is in none of the formats that are read.
     #[error("This is no video, or none in a usual format. Convert it to MP4.")]
     Format,
@@ -98,13 +98,13 @@ pub(crate) enum Refusal {
     ReadErrors,
 }
 
-impl Failure {
+impl OrderFailure {
     /// What a failed call that reads the file means.
-    pub(crate) fn of_input(error: Error, otherwise: Refusal) -> Self {
+    pub(crate) fn of_input(error: Error, otherwise: MediaRefusal) -> Self {
         if error == (Error::Other { errno: EIO }) {
             Self::Io(io::Error::from_raw_os_error(EIO))
         } else if error == (Error::Other { errno: ENOMEM }) {
-            Self::Refused(Refusal::Memory)
+            Self::Refused(MediaRefusal::Memory)
         } else {
             Self::Refused(otherwise)
         }

@@ -3,8 +3,8 @@
 use ffmpeg_next::format::Pixel;
 use ffmpeg_next::{Error, Rational, filter, format, frame, packet};
 
-use crate::failure::{Failure, Refusal};
-use crate::foreign::{self, Colours};
+use crate::failure::{MediaRefusal, OrderFailure};
+use crate::foreign::{self, ColourDescription};
 use crate::jpeg;
 use crate::limits::PIXEL_STRETCH_MAX;
 
@@ -16,7 +16,7 @@ const STRETCH_PIXELS_MAX: u32 = 4;
 
 /// How a picture is to be turned so that it is upright.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Turn {
+pub(crate) struct FrameRotation {
     /// Whether width and height change places.
     pub(crate) is_sideways: bool,
     filter: &'static str,
@@ -24,10 +24,10 @@ pub(crate) struct Turn {
 
 /// What pictures are to look like.
 #[derive(Clone, Copy)]
-pub(crate) struct Look {
+pub(crate) struct FrameFormat {
     pub(crate) width: u32,
     pub(crate) height: u32,
-    pub(crate) turn: Turn,
+    pub(crate) turn: FrameRotation,
     /// Width of a pixel of the file divided by its height; 0 if frames say it.
     pub(crate) pixel_aspect: Rational,
     /// Whether bright colours are brought down to those of ordinary screens.
@@ -36,24 +36,24 @@ pub(crate) struct Look {
 }
 
 /// Filters for pictures of one kind after the other.
-pub(crate) struct Filters {
-    look: Look,
-    graph: Option<(Shape, filter::Graph)>,
+pub(crate) struct FilterChain {
+    look: FrameFormat,
+    graph: Option<(FilterInputFormat, filter::Graph)>,
 }
 
 /// What a graph of filters is made for. Any of it may change in the middle of a file.
 #[derive(Clone, Copy, Eq, PartialEq)]
-struct Shape {
+struct FilterInputFormat {
     width: u32,
     height: u32,
     format: Pixel,
     is_interlaced: bool,
-    colours: Colours,
+    colours: ColourDescription,
     /// The size with square pixels.
     shown: (u32, u32),
 }
 
-impl Turn {
+impl FrameRotation {
     /// Reads a display matrix: nine numbers, of which the first two of the first two rows turn or mirror the picture.
     pub(crate) fn of_matrix(matrix: &[u8]) -> Self {
         let number = |at: usize| {
@@ -81,19 +81,19 @@ impl Turn {
     }
 }
 
-impl Filters {
-    pub(crate) fn new(look: Look) -> Self {
+impl FilterChain {
+    pub(crate) fn new(look: FrameFormat) -> Self {
         Self { look, graph: None }
     }
 
     /// Makes a picture look as it is to.
-    pub(crate) fn run(&mut self, frame: &frame::Video) -> Result<frame::Video, Failure> {
-        let shape = Shape {
+    pub(crate) fn run(&mut self, frame: &frame::Video) -> Result<frame::Video, OrderFailure> {
+        let shape = FilterInputFormat {
             width: frame.width(),
             height: frame.height(),
             format: frame.format(),
             is_interlaced: frame.is_interlaced(),
-            colours: Colours::of(frame),
+            colours: ColourDescription::of(frame),
             shown: shown_size(frame, self.look.pixel_aspect),
         };
         let graph = match self.graph.take() {
@@ -101,7 +101,7 @@ impl Filters {
             _ => build(frame, &chain(shape, &self.look)),
         };
         let made = graph.and_then(|it| pass(&mut self.graph.insert((shape, it)).1, frame));
-        made.map_err(|it| Failure::of_input(it, Refusal::PictureDamaged))
+        made.map_err(|it| OrderFailure::of_input(it, MediaRefusal::PictureDamaged))
     }
 }
 
@@ -153,8 +153,8 @@ pub(crate) fn build(frame: &frame::Video, chain: &str) -> Result<filter::Graph, 
 }
 
 /// The filters, in `FFmpeg`'s notation. Scaling comes first: all others then have less to do.
-fn chain(shape: Shape, look: &Look) -> String {
-    let Look { width, height, turn, is_hdr, pixel, .. } = *look;
+fn chain(shape: FilterInputFormat, look: &FrameFormat) -> String {
+    let FrameFormat { width, height, turn, is_hdr, pixel, .. } = *look;
     let whole = if turn.is_sideways { (height, width) } else { (width, height) };
     let (width, height) = fitted(shape.shown, whole);
     let (matrix, range) = if pixel == jpeg::PIXEL { ("bt470", "pc") } else { ("bt709", "tv") };
@@ -164,7 +164,8 @@ fn chain(shape: Shape, look: &Look) -> String {
         let matrix = if matrix == "bt470" { "470bg" } else { "709" };
         format!("{},zscale=t=bt709:m={matrix}:r={range}", tone_mapped(shape.colours, width, height))
     } else {
-        let is_hd = shape.colours.matrix == Colours::UNSPECIFIED && shape.height >= HD_HEIGHT_MIN;
+        let is_hd =
+            shape.colours.matrix == ColourDescription::UNSPECIFIED && shape.height >= HD_HEIGHT_MIN;
         let from = if is_hd { "bt709" } else { "auto" };
         format!(
             "scale={width}:{height}:flags=bicubic:in_color_matrix={from}:out_color_matrix={matrix}:out_range={range}"
@@ -191,10 +192,11 @@ fn fitted((width, height): (u32, u32), whole: (u32, u32)) -> (u32, u32) {
 }
 
 /// Filters that scale a picture in HDR, and bring it down to linear light with the primaries of BT.709.
-pub(crate) fn tone_mapped(colours: Colours, width: u32, height: u32) -> String {
+pub(crate) fn tone_mapped(colours: ColourDescription, width: u32, height: u32) -> String {
     // `zscale` takes no odd sizes in 4:2:0, and guesses nothing. HDR is BT.2020 unless it says otherwise.
-    let matrix = if colours.matrix == Colours::UNSPECIFIED { "bt2020" } else { "auto" };
-    let primaries = if colours.primaries == Colours::UNSPECIFIED { "bt2020" } else { "auto" };
+    let matrix = if colours.matrix == ColourDescription::UNSPECIFIED { "bt2020" } else { "auto" };
+    let primaries =
+        if colours.primaries == ColourDescription::UNSPECIFIED { "bt2020" } else { "auto" };
     format!(
         "scale={width}:{height}:flags=bicubic:in_color_matrix={matrix}:out_color_matrix=bt2020:out_range=tv,\
          format=yuv444p10le,setparams=colorspace=bt2020nc:color_primaries={primaries},\

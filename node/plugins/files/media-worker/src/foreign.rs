@@ -61,13 +61,13 @@ pub(crate) fn tag(input: &Input, stream: usize, name: &CStr) -> Option<String> {
 
 /// What the numbers of a frame mean, as ITU-T H.273 counts the choices.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Colours {
+pub(crate) struct ColourDescription {
     pub(crate) primaries: u32,
     pub(crate) transfer: u32,
     pub(crate) matrix: u32,
 }
 
-impl Colours {
+impl ColourDescription {
     /// The choice of a file that does not say it.
     pub(crate) const UNSPECIFIED: u32 = 2;
 

@@ -2,11 +2,11 @@
 
 use std::io::{self, Write};
 
-use transcode::{Frame, write_frame};
+use transcode::{OutputFrameMessage, write_frame};
 
 /// Collects the bytes of an MP4 and hands them on, box by box.
 #[derive(Debug, Default)]
-pub(crate) struct Fragments {
+pub(crate) struct FragmentSplitter {
     rest: Vec<u8>,
     /// The boxes before the first segment.
     pub(crate) header: Vec<u8>,
@@ -14,7 +14,7 @@ pub(crate) struct Fragments {
     pub(crate) segments: Vec<u32>,
 }
 
-impl Fragments {
+impl FragmentSplitter {
     /// Takes more bytes, and writes all boxes that are complete.
     pub(crate) fn take(&mut self, bytes: &[u8], out: &mut dyn Write) -> io::Result<()> {
         self.rest.extend_from_slice(bytes);
@@ -32,7 +32,7 @@ impl Fragments {
                 Some(bytes) => *bytes += u32::try_from(length).map_err(io::Error::other)?,
                 None => self.header.extend_from_slice(content),
             }
-            write_frame(out, &Frame::Data(content.to_vec()))?;
+            write_frame(out, &OutputFrameMessage::Data(content.to_vec()))?;
         }
         self.rest.drain(..at);
         Ok(())
@@ -79,7 +79,7 @@ mod tests {
         ];
         let all = [&header[..], &segments.concat(), &a_box("mfra", b"6")].concat();
         for cut in 0..all.len() {
-            let (mut fragments, mut out) = (Fragments::default(), Vec::new());
+            let (mut fragments, mut out) = (FragmentSplitter::default(), Vec::new());
             for part in [&all[..cut], &all[cut..]] {
                 fragments.take(part, &mut out).unwrap();
             }
@@ -92,6 +92,6 @@ mod tests {
 
     #[test]
     fn a_box_without_length_is_an_error() {
-        assert!(Fragments::default().take(&[0; 8], &mut Vec::new()).is_err());
+        assert!(FragmentSplitter::default().take(&[0; 8], &mut Vec::new()).is_err());
     }
 }

@@ -6,12 +6,12 @@ use std::ops::Range;
 use ffmpeg_next::error::EAGAIN;
 use ffmpeg_next::format::Pixel;
 use ffmpeg_next::{Dictionary, Error, Packet, codec, encoder, frame, picture};
-use transcode::{EncodeOrder, Frame, MadeTrack, Rate, write_frame};
+use transcode::{EncodeOrder, MadeTrack, OutputFrameMessage, Rate, write_frame};
 
 use crate::codecs;
-use crate::failure::Failure;
-use crate::fragments::Fragments;
-use crate::mp4::Mp4;
+use crate::failure::OrderFailure;
+use crate::fragments::FragmentSplitter;
+use crate::mp4::Mp4Muxer;
 use crate::rate::frame_length;
 
 /// Quality: lower is better, and larger. Where it would need more bits per second than ordered, it gets worse.
@@ -27,9 +27,9 @@ const BUFFER_SECONDS: u32 = 2;
 const TIMESCALE_MIN: u32 = 10_000;
 
 /// Frames that are being encoded.
-pub(crate) struct Encoding {
+pub(crate) struct H264Encoder {
     encoder: encoder::video::Encoder,
-    mp4: Mp4,
+    mp4: Mp4Muxer,
     rate: Rate,
     segment_frames: u64,
     frames: Range<u64>,
@@ -39,14 +39,14 @@ pub(crate) struct Encoding {
     written: u32,
 }
 
-impl Encoding {
+impl H264Encoder {
     /// Begins with the first of `frames`.
-    pub(crate) fn begin(order: &EncodeOrder, frames: Range<u64>) -> Result<Self, Failure> {
+    pub(crate) fn begin(order: &EncodeOrder, frames: Range<u64>) -> Result<Self, OrderFailure> {
         let encoder = open(order)?;
         let Rate { frames: per, .. } = order.rate;
         let timescale = if per < TIMESCALE_MIN { per.saturating_mul(1_000) } else { per };
         Ok(Self {
-            mp4: Mp4::begin(&encoder, timescale)?,
+            mp4: Mp4Muxer::begin(&encoder, timescale)?,
             encoder,
             rate: order.rate,
             segment_frames: order.segment_frames.max(1).into(),
@@ -72,7 +72,7 @@ impl Encoding {
         mut picture: frame::Video,
         until: u64,
         out: &mut dyn Write,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), OrderFailure> {
         while self.next < until.min(self.frames.end) {
             let is_first = (self.next - self.frames.start).is_multiple_of(self.segment_frames);
             picture.set_kind(if is_first { picture::Type::I } else { picture::Type::None });
@@ -89,14 +89,14 @@ impl Encoding {
         mut self,
         damaged: u64,
         out: &mut dyn Write,
-    ) -> Result<MadeTrack, Failure> {
+    ) -> Result<MadeTrack, OrderFailure> {
         self.encoder.send_eof().map_err(failed)?;
         self.write(out)?;
         self.end_segment(out)?;
-        self.mp4.finish(Fragments::h264_codec, damaged, out)
+        self.mp4.finish(FragmentSplitter::h264_codec, damaged, out)
     }
 
-    fn write(&mut self, out: &mut dyn Write) -> Result<(), Failure> {
+    fn write(&mut self, out: &mut dyn Write) -> Result<(), OrderFailure> {
         let mut packet = Packet::empty();
         loop {
             match self.encoder.receive_packet(&mut packet) {
@@ -113,18 +113,18 @@ impl Encoding {
         }
     }
 
-    fn end_segment(&mut self, out: &mut dyn Write) -> Result<(), Failure> {
+    fn end_segment(&mut self, out: &mut dyn Write) -> Result<(), OrderFailure> {
         let frame = self.mp4.timescale() / self.rate.frames * self.rate.seconds;
         self.mp4.end_segment(self.written * frame, out)?;
         self.written = 0;
         let all = self.frames.end - self.frames.start;
         let done = 1_000 * (self.next - self.frames.start) / all;
-        write_frame(out, &Frame::Progress(u16::try_from(done).unwrap_or(1_000)))?;
+        write_frame(out, &OutputFrameMessage::Progress(u16::try_from(done).unwrap_or(1_000)))?;
         Ok(())
     }
 }
 
-fn open(order: &EncodeOrder) -> Result<encoder::video::Encoder, Failure> {
+fn open(order: &EncodeOrder) -> Result<encoder::video::Encoder, OrderFailure> {
     let codec = codecs::encoder(codecs::H264)?;
     let mut encoder = codec::Context::new_with_codec(codec).encoder().video().map_err(failed)?;
     encoder.set_width(order.width);
@@ -158,6 +158,6 @@ fn open(order: &EncodeOrder) -> Result<encoder::video::Encoder, Failure> {
     encoder.open_with(options).map_err(failed)
 }
 
-fn failed(error: Error) -> Failure {
-    Failure::Library("encoding H.264", error)
+fn failed(error: Error) -> OrderFailure {
+    OrderFailure::Library("encoding H.264", error)
 }

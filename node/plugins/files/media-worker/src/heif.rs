@@ -5,23 +5,23 @@ use ffmpeg_next::{color, frame};
 use heifer_isobmff::boxes::{ColorInfo, Property};
 use heifer_isobmff::{HeifFile, ItemId};
 
-use crate::failure::{Failure, Refusal};
-use crate::foreign::{self, Colours};
+use crate::failure::{MediaRefusal, OrderFailure};
+use crate::foreign::{self, ColourDescription};
 use crate::limits::STILL_PIXELS_MAX;
-use crate::still::{Area, Stored, decode};
+use crate::still::{PixelArea, StoredPicture, decode};
 
 /// How an auxiliary picture says that it is the alpha channel. Others are depth maps and gain maps.
 const ALPHA: [&str; 2] =
     ["urn:mpeg:hevc:2015:auxid:1", "urn:mpeg:mpegB:cicp:systems:auxiliary:alpha"];
 
-impl From<heifer_isobmff::Error> for Failure {
+impl From<heifer_isobmff::Error> for OrderFailure {
     fn from(_: heifer_isobmff::Error) -> Self {
-        Refusal::Still.into()
+        MediaRefusal::Still.into()
     }
 }
 
 /// Decodes the primary picture of a file.
-pub(crate) fn read(bytes: &[u8]) -> Result<Stored, Failure> {
+pub(crate) fn read(bytes: &[u8]) -> Result<StoredPicture, OrderFailure> {
     let file = HeifFile::parse(bytes)?;
     let id = file.primary_id;
     let picture = item(&file, id)?;
@@ -31,7 +31,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Stored, Failure> {
     let alpha = auxiliary.find(|it| file.item_properties(*it).is_ok_and(|mut it| it.any(is_alpha)));
     let alpha = alpha.map(|it| item(&file, it)).transpose()?;
 
-    let (mut area, mut turns) = (Area::whole(&picture), String::new());
+    let (mut area, mut turns) = (PixelArea::whole(&picture), String::new());
     if let Some((width, height)) = file.image_size(id)? {
         (area.width, area.height) = (area.width.min(width), area.height.min(height));
     }
@@ -55,7 +55,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Stored, Failure> {
     }
     let profile =
         profile(&file, id).or_else(|| profile(&file, *file.referenced_items(id, b"dimg").first()?));
-    Ok(Stored { picture, alpha, area, turns, profile: profile.unwrap_or_default() })
+    Ok(StoredPicture { picture, alpha, area, turns, profile: profile.unwrap_or_default() })
 }
 
 /// The ICC profile of an item itself.
@@ -74,53 +74,57 @@ fn aperture(side: u32, length: (u32, u32), offset: (i32, u32)) -> (u32, u32) {
 }
 
 /// Decodes an item: one frame, or a grid of them.
-fn item(file: &HeifFile<'_>, id: ItemId) -> Result<frame::Video, Failure> {
+fn item(file: &HeifFile<'_>, id: ItemId) -> Result<frame::Video, OrderFailure> {
     if file.item(id)?.item_type.0 != *b"grid" {
         return coded(file, id);
     }
     let (grid, tiles) = (file.grid(id)?, file.referenced_items(id, b"dimg"));
     let (columns, rows) = (u32::from(grid.columns), u32::from(grid.rows));
     let first = tiles.first().filter(|_| tiles.len() == (columns * rows) as usize);
-    let first = coded(file, *first.ok_or(Refusal::Still)?)?;
+    let first = coded(file, *first.ok_or(MediaRefusal::Still)?)?;
     let shape = |it: &frame::Video| (it.format(), it.width(), it.height());
     let (format, width, height) = shape(&first);
     if u64::from(width) * u64::from(height) * tiles.len() as u64 > STILL_PIXELS_MAX {
-        return Err(Refusal::Still.into());
+        return Err(MediaRefusal::Still.into());
     }
     let mut whole = frame::Video::new(format, width * columns, height * rows);
     if whole.planes() == 0 {
-        return Err(Refusal::Memory.into());
+        return Err(MediaRefusal::Memory.into());
     }
-    Colours::of(&first).set(&mut whole);
+    ColourDescription::of(&first).set(&mut whole);
     whole.set_color_range(first.color_range());
     describe(&mut whole, file, id)?;
-    place(&first, &mut whole, (0, 0)).ok_or(Refusal::Still)?;
+    place(&first, &mut whole, (0, 0)).ok_or(MediaRefusal::Still)?;
     for (number, tile) in tiles.iter().enumerate().skip(1) {
         let tile = Some(coded(file, *tile)?).filter(|it| shape(it) == shape(&first));
         let at = (number % columns as usize, number / columns as usize);
-        tile.and_then(|it| place(&it, &mut whole, at)).ok_or(Refusal::Still)?;
+        tile.and_then(|it| place(&it, &mut whole, at)).ok_or(MediaRefusal::Still)?;
     }
     Ok(whole)
 }
 
-fn coded(file: &HeifFile<'_>, id: ItemId) -> Result<frame::Video, Failure> {
+fn coded(file: &HeifFile<'_>, id: ItemId) -> Result<frame::Video, OrderFailure> {
     let mut picture = match &file.item(id)?.item_type.0 {
         b"hvc1" | b"hev1" => decode("hevc", &file.hevc_bitstream(id)?)?,
         b"av01" => decode("libdav1d", &file.item_data(id)?)?,
-        _ => return Err(Refusal::StillCodec.into()),
+        _ => return Err(MediaRefusal::StillCodec.into()),
     };
     describe(&mut picture, file, id)?;
     Ok(picture)
 }
 
 /// What an item says of its colours counts more than what its frames say.
-fn describe(picture: &mut frame::Video, file: &HeifFile<'_>, id: ItemId) -> Result<(), Failure> {
+fn describe(
+    picture: &mut frame::Video,
+    file: &HeifFile<'_>,
+    id: ItemId,
+) -> Result<(), OrderFailure> {
     for property in file.item_properties(id)? {
         if let Property::Color(ColorInfo::Nclx { primaries, transfer, matrix, full_range }) =
             *property
         {
             let [primaries, transfer, matrix] = [primaries, transfer, matrix].map(u32::from);
-            Colours { primaries, transfer, matrix }.set(picture);
+            ColourDescription { primaries, transfer, matrix }.set(picture);
             picture.set_color_range(if full_range {
                 color::Range::JPEG
             } else {

@@ -4,7 +4,7 @@ use ffmpeg_next::format::Pixel;
 use ffmpeg_next::{Dictionary, Error, Packet, codec, frame};
 
 use crate::codecs;
-use crate::failure::Failure;
+use crate::failure::OrderFailure;
 
 /// How pictures are kept before they are encoded: with as much colour as light, so that they can stand side by side
 /// wherever they end.
@@ -14,7 +14,7 @@ pub(crate) const PIXEL: Pixel = Pixel::YUVJ444P;
 const QUALITY: &str = "590";
 
 /// Encodes a picture.
-pub(crate) fn encode(picture: &mut frame::Video) -> Result<Vec<u8>, Failure> {
+pub(crate) fn encode(picture: &mut frame::Video) -> Result<Vec<u8>, OrderFailure> {
     let codec = codecs::encoder(codecs::JPEG)?;
     let mut encoder = codec::Context::new_with_codec(codec).encoder().video().map_err(failed)?;
     encoder.set_width(picture.width());
@@ -35,6 +35,6 @@ pub(crate) fn encode(picture: &mut frame::Video) -> Result<Vec<u8>, Failure> {
     packet.data().map(<[u8]>::to_vec).ok_or_else(|| failed(Error::Bug))
 }
 
-fn failed(error: Error) -> Failure {
-    Failure::Library("encoding JPEG", error)
+fn failed(error: Error) -> OrderFailure {
+    OrderFailure::Library("encoding JPEG", error)
 }

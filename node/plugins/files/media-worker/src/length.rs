@@ -5,11 +5,11 @@ use ffmpeg_next::rescale::TIME_BASE;
 use ffmpeg_next::{Packet, Rational, Rescale, media};
 use transcode::Rate;
 
-use crate::failure::{Failure, Refusal};
+use crate::failure::{MediaRefusal, OrderFailure};
 use crate::foreign;
 use crate::limits::DURATION_SECONDS_MAX;
 use crate::rate::frame_length;
-use crate::source::{Source, Track};
+use crate::source::{InputTrack, MediaInput};
 
 /// A second, in microseconds.
 const SECOND: i64 = 1_000_000;
@@ -23,7 +23,7 @@ const MISSING_MAX: i64 = 5 * SECOND;
 
 /// When the tracks of a file end, in microseconds after the beginning of its picture.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-struct Ends {
+struct TrackEnds {
     picture: i64,
     sound: i64,
     captions: i64,
@@ -32,7 +32,11 @@ struct Ends {
 /// Counts the frames of a picture up to its end, or that of the sound if that goes on.
 ///
 /// The end is looked for in the file itself: descriptions are wrong, missing, or older than the end of the upload.
-pub(crate) fn count_frames(source: &mut Source, track: &Track, rate: Rate) -> Result<u64, Failure> {
+pub(crate) fn count_frames(
+    source: &mut MediaInput,
+    track: &InputTrack,
+    rate: Rate,
+) -> Result<u64, OrderFailure> {
     let length = source.input.duration();
     let is_declared = length != AV_NOPTS_VALUE && !foreign::is_length_guessed(&source.input);
     let begins_at = track.starts_at.rescale(track.time_base, TIME_BASE);
@@ -40,7 +44,7 @@ pub(crate) fn count_frames(source: &mut Source, track: &Track, rate: Rate) -> Re
     let length = if (0..length).contains(&begins_at) { length - begins_at } else { length };
     let declared = (is_declared && !source.is_stream()).then_some(length);
     if declared.is_some_and(is_too_long) {
-        return Err(Refusal::TooLong.into());
+        return Err(MediaRefusal::TooLong.into());
     }
     if let Some(length) = declared {
         let last = length.rescale(TIME_BASE, track.time_base);
@@ -52,17 +56,17 @@ pub(crate) fn count_frames(source: &mut Source, track: &Track, rate: Rate) -> Re
 }
 
 /// When the video ends, in microseconds.
-fn end(found: Ends, declared: Option<i64>) -> Result<i64, Refusal> {
-    let Ends { picture, sound, captions } = found;
+fn end(found: TrackEnds, declared: Option<i64>) -> Result<i64, MediaRefusal> {
+    let TrackEnds { picture, sound, captions } = found;
     let last = picture.max(sound).max(captions);
     if let Some(declared) = declared
         && last.saturating_add(MISSING_MAX.min(declared / 4)) < declared
     {
         let seconds = |it: i64| it.max(0).unsigned_abs() / SECOND.unsigned_abs();
-        return Err(Refusal::EndsEarly(seconds(last), seconds(declared)));
+        return Err(MediaRefusal::EndsEarly(seconds(last), seconds(declared)));
     }
     let end = if sound - picture > STILL_MIN { sound } else { picture };
-    if is_too_long(end) { Err(Refusal::TooLong) } else { Ok(end) }
+    if is_too_long(end) { Err(MediaRefusal::TooLong) } else { Ok(end) }
 }
 
 fn is_too_long(length: i64) -> bool {
@@ -70,10 +74,14 @@ fn is_too_long(length: i64) -> bool {
 }
 
 /// Reads from here to the end of the file.
-fn read_ends(source: &mut Source, track: &Track, frame: Rational) -> Result<Ends, Failure> {
+fn read_ends(
+    source: &mut MediaInput,
+    track: &InputTrack,
+    frame: Rational,
+) -> Result<TrackEnds, OrderFailure> {
     let frame = 1.rescale(frame, TIME_BASE);
     let begins_at = track.starts_at.rescale(track.time_base, TIME_BASE);
-    let mut ends = Ends::default();
+    let mut ends = TrackEnds::default();
     while let Some(packet) = source.read_any()? {
         let Some(stream) = source.input.stream(packet.stream()) else { continue };
         let Some(end) = end_of(&packet, stream.time_base(), frame) else { continue };
@@ -106,7 +114,7 @@ mod tests {
 
     #[test]
     fn the_end_is_where_the_picture_ends() {
-        let at = |picture, sound, captions| Ends {
+        let at = |picture, sound, captions| TrackEnds {
             picture: picture * SECOND,
             sound: sound * SECOND,
             captions: captions * SECOND,
@@ -117,9 +125,9 @@ mod tests {
             (at(1, 180, 0), Some(180), Ok(180)),
             (at(20, 20, 24), Some(24), Ok(20)),
             (at(20, 20, 0), None, Ok(20)),
-            (at(9, 9, 0), Some(20), Err(Refusal::EndsEarly(9, 20))),
-            (at(1, 1, 0), Some(2), Err(Refusal::EndsEarly(1, 2))),
-            (at(20_000, 0, 0), None, Err(Refusal::TooLong)),
+            (at(9, 9, 0), Some(20), Err(MediaRefusal::EndsEarly(9, 20))),
+            (at(1, 1, 0), Some(2), Err(MediaRefusal::EndsEarly(1, 2))),
+            (at(20_000, 0, 0), None, Err(MediaRefusal::TooLong)),
         ];
         for (found, declared, expected) in cases {
             let declared = declared.map(|it: i64| it * SECOND);

@@ -10,19 +10,19 @@ use ffmpeg_next::format::context::{Output, StreamIo};
 use ffmpeg_next::{Dictionary, Error, Packet, Rational, codec, format};
 use transcode::{MadeTrack, Segment};
 
-use crate::failure::Failure;
+use crate::failure::OrderFailure;
 use crate::foreign;
-use crate::fragments::Fragments;
+use crate::fragments::FragmentSplitter;
 
 /// How much later than in the file everything is, in seconds. Decoding begins before the first picture is shown, and no
 /// time stamp may be negative. It is `VIDEO_TIMESCALE_SHIFT_SECONDS` in the contract of videos.
 const SHIFT_SECONDS: u32 = 1;
 
 /// A track that is being written.
-pub(crate) struct Mp4 {
+pub(crate) struct Mp4Muxer {
     output: Output,
     written: Receiver<Vec<u8>>,
-    fragments: Fragments,
+    fragments: FragmentSplitter,
     timescale: u32,
     /// Lengths of the segments, in ticks.
     lengths: Vec<u32>,
@@ -30,18 +30,18 @@ pub(crate) struct Mp4 {
 }
 
 /// Hands over what the muxer writes.
-struct Pipe(Sender<Vec<u8>>);
+struct MuxerSink(Sender<Vec<u8>>);
 
-impl Mp4 {
+impl Mp4Muxer {
     /// Begins a track for the output of `encoder`, with `timescale` ticks per second.
-    pub(crate) fn begin(encoder: &codec::Context, timescale: u32) -> Result<Self, Failure> {
-        let failed = |it| Failure::Library("writing MP4", it);
+    pub(crate) fn begin(encoder: &codec::Context, timescale: u32) -> Result<Self, OrderFailure> {
+        let failed = |it| OrderFailure::Library("writing MP4", it);
         let (sender, written) = mpsc::channel();
-        let stream = StreamIo::from_write(Pipe(sender)).map_err(failed)?;
+        let stream = StreamIo::from_write(MuxerSink(sender)).map_err(failed)?;
         let mut output = format::output_to_stream(stream, None, Some("mp4")).map_err(failed)?;
         output.add_stream_with(encoder).map_err(failed)?.set_time_base(tick(timescale));
         output.write_header_with(options(timescale)).map_err(failed)?;
-        let fragments = Fragments::default();
+        let fragments = FragmentSplitter::default();
         Ok(Self { output, written, fragments, timescale, lengths: Vec::new(), starts_at: None })
     }
 
@@ -55,7 +55,7 @@ impl Mp4 {
         &mut self,
         packet: &mut Packet,
         time_base: Rational,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), OrderFailure> {
         let shift = i64::from(self.timescale) * i64::from(SHIFT_SECONDS);
         packet.set_stream(0);
         packet.rescale_ts(time_base, tick(self.timescale));
@@ -64,14 +64,18 @@ impl Mp4 {
         if self.starts_at.is_none() {
             self.starts_at = packet.pts().map(|it| it.max(0).unsigned_abs());
         }
-        packet.write(&mut self.output).map_err(|it| Failure::Library("writing MP4", it))?;
+        packet.write(&mut self.output).map_err(|it| OrderFailure::Library("writing MP4", it))?;
         Ok(())
     }
 
     /// Ends a segment of `ticks` ticks.
-    pub(crate) fn end_segment(&mut self, ticks: u32, out: &mut dyn Write) -> Result<(), Failure> {
+    pub(crate) fn end_segment(
+        &mut self,
+        ticks: u32,
+        out: &mut dyn Write,
+    ) -> Result<(), OrderFailure> {
         foreign::end_fragment(&mut self.output)
-            .map_err(|it| Failure::Library("writing MP4", it))?;
+            .map_err(|it| OrderFailure::Library("writing MP4", it))?;
         self.lengths.push(ticks);
         self.hand_on(out)
     }
@@ -79,19 +83,19 @@ impl Mp4 {
     /// Ends the track. `codec` says how players call it.
     pub(crate) fn finish(
         mut self,
-        codec: impl FnOnce(&Fragments) -> Option<String>,
+        codec: impl FnOnce(&FragmentSplitter) -> Option<String>,
         frames_damaged: u64,
         out: &mut dyn Write,
-    ) -> Result<MadeTrack, Failure> {
-        self.output.write_trailer().map_err(|it| Failure::Library("writing MP4", it))?;
+    ) -> Result<MadeTrack, OrderFailure> {
+        self.output.write_trailer().map_err(|it| OrderFailure::Library("writing MP4", it))?;
         self.hand_on(out)?;
         let Self { fragments, lengths, .. } = &self;
         if !fragments.is_whole() || fragments.segments.len() != lengths.len() {
-            return Err(Failure::Library("the muxer has other segments", Error::Bug));
+            return Err(OrderFailure::Library("the muxer has other segments", Error::Bug));
         }
         let segments = fragments.segments.iter().zip(lengths);
         Ok(MadeTrack {
-            codec: codec(fragments).ok_or(Failure::Library("no configuration", Error::Bug))?,
+            codec: codec(fragments).ok_or(OrderFailure::Library("no configuration", Error::Bug))?,
             timescale: self.timescale,
             header_bytes: u32::try_from(fragments.header.len()).map_err(io::Error::other)?,
             starts_at: self.starts_at.unwrap_or_default(),
@@ -100,7 +104,7 @@ impl Mp4 {
         })
     }
 
-    fn hand_on(&mut self, out: &mut dyn Write) -> Result<(), Failure> {
+    fn hand_on(&mut self, out: &mut dyn Write) -> Result<(), OrderFailure> {
         for bytes in self.written.try_iter() {
             self.fragments.take(&bytes, out)?;
         }
@@ -108,7 +112,7 @@ impl Mp4 {
     }
 }
 
-impl Write for Pipe {
+impl Write for MuxerSink {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.send(bytes.to_vec()).map_err(io::Error::other)?;
         Ok(bytes.len())

@@ -3,14 +3,13 @@
 use std::io::{self, Write};
 
 use ffmpeg_next::{Rescale, frame};
-use transcode::{Frame, MadePictures, PicturesOrder, write_frame};
+use transcode::{MadePictures, OutputFrameMessage, PicturesOrder, write_frame};
 
-use crate::decoding::Decoding;
-use crate::failure::{Failure, Refusal};
-use crate::filters::{Filters, Look, Turn};
-use crate::foreign;
-use crate::jpeg;
-use crate::source::{Source, Track};
+use crate::decoding::TrackDecoder;
+use crate::failure::{MediaRefusal, OrderFailure};
+use crate::filters::{FilterChain, FrameFormat, FrameRotation};
+use crate::source::{InputTrack, MediaInput};
+use crate::{foreign, jpeg};
 
 /// How far a file is decoded to get at a picture, in seconds. If its key frames are farther apart, the one before has to do.
 const DECODED_SECONDS_MAX: i64 = 10;
@@ -19,16 +18,16 @@ const DECODED_SECONDS_MAX: i64 = 10;
 const POSTER_CHOICES: u32 = 10;
 
 /// Pictures of a file, from its beginning to its end.
-struct Pictures {
-    source: Source,
-    track: Track,
-    decoding: Decoding,
+struct PreviewFrames {
+    source: MediaInput,
+    track: InputTrack,
+    decoding: TrackDecoder,
     /// The latest picture, and when it is shown, on the track's scale.
     latest: Option<(i64, frame::Video)>,
 }
 
 /// All pictures for the time line in one.
-struct Sheet {
+struct SpriteSheet {
     picture: frame::Video,
     width: usize,
     height: usize,
@@ -37,22 +36,23 @@ struct Sheet {
 
 /// Makes what is ordered: the poster, and behind it the sheet.
 pub(crate) fn pictures(
-    mut source: Source,
+    mut source: MediaInput,
     order: &PicturesOrder,
     out: &mut dyn Write,
-) -> Result<MadePictures, Failure> {
+) -> Result<MadePictures, OrderFailure> {
     let track = source.picture()?;
     source.read_only(track.index);
-    let stream = source.input.stream(track.index).ok_or(Refusal::NoPicture)?;
-    let (turn, is_hdr) = (Turn::of_stream(&stream), order.is_hdr);
+    let stream = source.input.stream(track.index).ok_or(MediaRefusal::NoPicture)?;
+    let (turn, is_hdr) = (FrameRotation::of_stream(&stream), order.is_hdr);
     let (pixel_aspect, pixel) = (foreign::pixel_aspect(&stream), jpeg::PIXEL);
-    let look =
-        |width, height| Filters::new(Look { width, height, turn, pixel_aspect, is_hdr, pixel });
+    let look = |width, height| {
+        FilterChain::new(FrameFormat { width, height, turn, pixel_aspect, is_hdr, pixel })
+    };
     let mut as_poster = look(order.poster_width, order.poster_height);
     let mut as_preview = look(order.preview_width, order.preview_height);
-    let decoding = Decoding::begin(&source, track)?;
-    let mut pictures = Pictures { source, track, decoding, latest: None };
-    let mut sheet = Sheet::new(order);
+    let decoding = TrackDecoder::begin(&source, track)?;
+    let mut pictures = PreviewFrames { source, track, decoding, latest: None };
+    let mut sheet = SpriteSheet::new(order);
     let mut poster: Option<(u64, frame::Video)> = None;
     for number in 0..order.count {
         let frame = pictures.at(i64::from(number) * i64::from(order.period_ms))?;
@@ -63,20 +63,20 @@ pub(crate) fn pictures(
         }
         sheet.add(number as usize, &preview);
         let done = 1_000 * u64::from(number) / u64::from(order.count);
-        write_frame(out, &Frame::Progress(u16::try_from(done).unwrap_or(1_000)))?;
+        write_frame(out, &OutputFrameMessage::Progress(u16::try_from(done).unwrap_or(1_000)))?;
     }
-    let (_, mut poster) = poster.ok_or(Refusal::PictureDamaged)?;
+    let (_, mut poster) = poster.ok_or(MediaRefusal::PictureDamaged)?;
     let (poster, previews) = (jpeg::encode(&mut poster)?, jpeg::encode(&mut sheet.picture)?);
     let length = |it: &[u8]| u32::try_from(it.len()).map_err(io::Error::other);
     let (poster_bytes, previews_bytes) = (length(&poster)?, length(&previews)?);
-    write_frame(out, &Frame::Data(poster))?;
-    write_frame(out, &Frame::Data(previews))?;
+    write_frame(out, &OutputFrameMessage::Data(poster))?;
+    write_frame(out, &OutputFrameMessage::Data(previews))?;
     Ok(MadePictures { poster_bytes, previews_bytes, count: order.count })
 }
 
-impl Pictures {
+impl PreviewFrames {
     /// The picture at `milliseconds` after the beginning, or a little later. At the end, the last picture.
-    fn at(&mut self, milliseconds: i64) -> Result<&frame::Video, Failure> {
+    fn at(&mut self, milliseconds: i64) -> Result<&frame::Video, OrderFailure> {
         let far = DECODED_SECONDS_MAX.rescale((1, 1), self.track.time_base);
         let after = milliseconds.rescale((1, 1_000), self.track.time_base);
         let target = self.track.starts_at.saturating_add(after);
@@ -93,11 +93,11 @@ impl Pictures {
                 break;
             }
         }
-        let (_, frame) = self.latest.as_ref().ok_or(Refusal::PictureDamaged)?;
+        let (_, frame) = self.latest.as_ref().ok_or(MediaRefusal::PictureDamaged)?;
         Ok(frame)
     }
 
-    fn next(&mut self) -> Result<bool, Failure> {
+    fn next(&mut self) -> Result<bool, OrderFailure> {
         let mut frame = frame::Video::empty();
         let is_there = self.decoding.next(&mut self.source, &mut frame)?;
         if is_there {
@@ -108,7 +108,7 @@ impl Pictures {
     }
 }
 
-impl Sheet {
+impl SpriteSheet {
     fn new(order: &PicturesOrder) -> Self {
         let columns = order.columns.max(1);
         let rows = order.count.div_ceil(columns);

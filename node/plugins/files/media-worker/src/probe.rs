@@ -4,21 +4,20 @@ use ffmpeg_next::format::stream::Disposition;
 use ffmpeg_next::{frame, media};
 use transcode::{Probed, ProbedTrack};
 
-use crate::codecs;
-use crate::decoding::Decoding;
-use crate::failure::{Failure, Refusal};
-use crate::filters::{Turn, shown_size};
-use crate::foreign::{self, Colours};
+use crate::decoding::TrackDecoder;
+use crate::failure::{MediaRefusal, OrderFailure};
+use crate::filters::{FrameRotation, shown_size};
+use crate::foreign::{self, ColourDescription};
 use crate::length::count_frames;
 use crate::limits::{LANGUAGE_BYTES_MAX, PIXELS_MAX, SIDE_PIXELS_MIN, TITLE_CHARS_MAX, TRACKS_MAX};
-use crate::rate;
-use crate::source::{Source, Track};
+use crate::source::{InputTrack, MediaInput};
+use crate::{codecs, rate};
 
 /// Reads what a file has. Its first picture is decoded: what files say of themselves is not always true.
-pub(crate) fn probe(mut source: Source) -> Result<Probed, Failure> {
+pub(crate) fn probe(mut source: MediaInput) -> Result<Probed, OrderFailure> {
     let track = source.picture()?;
-    let stream = source.input.stream(track.index).ok_or(Refusal::NoPicture)?;
-    let (rate, turn) = (rate::of_stream(&stream), Turn::of_stream(&stream));
+    let stream = source.input.stream(track.index).ok_or(MediaRefusal::NoPicture)?;
+    let (rate, turn) = (rate::of_stream(&stream), FrameRotation::of_stream(&stream));
     let (width, height) = foreign::size(&stream.parameters());
     check_size(width, height)?;
     let pixel_aspect = foreign::pixel_aspect(&stream);
@@ -35,33 +34,33 @@ pub(crate) fn probe(mut source: Source) -> Result<Probed, Failure> {
         width,
         height,
         rate,
-        is_hdr: Colours::of(&frame).is_hdr(),
+        is_hdr: ColourDescription::of(&frame).is_hdr(),
         sounds,
         captions,
     })
 }
 
-fn first_frame(source: &mut Source, track: Track) -> Result<frame::Video, Failure> {
+fn first_frame(source: &mut MediaInput, track: InputTrack) -> Result<frame::Video, OrderFailure> {
     let mut frame = frame::Video::empty();
-    if Decoding::begin(source, track)?.next(source, &mut frame)? {
+    if TrackDecoder::begin(source, track)?.next(source, &mut frame)? {
         Ok(frame)
     } else {
-        Err(Refusal::PictureDamaged.into())
+        Err(MediaRefusal::PictureDamaged.into())
     }
 }
 
-fn check_size(width: u32, height: u32) -> Result<(), Refusal> {
+fn check_size(width: u32, height: u32) -> Result<(), MediaRefusal> {
     if width.min(height) < SIDE_PIXELS_MIN {
-        Err(Refusal::TooSmall(width, height))
+        Err(MediaRefusal::TooSmall(width, height))
     } else if u64::from(width) * u64::from(height) > PIXELS_MAX.into() {
-        Err(Refusal::TooLarge(width, height))
+        Err(MediaRefusal::TooLarge(width, height))
     } else {
         Ok(())
     }
 }
 
 /// The tracks of a kind: the default one first, and those without a decoder last.
-fn tracks(source: &Source, medium: media::Type) -> Vec<ProbedTrack> {
+fn tracks(source: &MediaInput, medium: media::Type) -> Vec<ProbedTrack> {
     let mut streams: Vec<_> =
         source.input.streams().filter(|it| it.parameters().medium() == medium).collect();
     streams.sort_by_key(|it| {

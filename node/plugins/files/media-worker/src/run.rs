@@ -7,19 +7,19 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use ffmpeg_next::log;
-use transcode::{CHECK, Checked, Frame, Order, Refused, Report, write_frame};
+use transcode::{CHECK, Checked, Order, OutputFrameMessage, Refused, Report, write_frame};
 
 use crate::avif::avif;
 use crate::captions::captions;
 use crate::codecs;
 use crate::confine::confine;
 use crate::encode::encode;
-use crate::failure::Failure;
+use crate::failure::OrderFailure;
 use crate::foreign::end_with_parent;
 use crate::pictures::pictures;
 use crate::probe::probe;
 use crate::sound::sound;
-use crate::source::Source;
+use crate::source::MediaInput;
 use crate::still::still;
 
 /// Runs the program with its arguments. What is not the fault of the file is written to standard error.
@@ -36,7 +36,7 @@ pub fn run(mut arguments: impl Iterator<Item = String>) -> ExitCode {
 }
 
 /// Says whether the program can work here, and how well it is confined.
-fn check() -> Result<(), Failure> {
+fn check() -> Result<(), OrderFailure> {
     start()?;
     let unconfined = confine(None)?.into_iter().map(str::to_owned).collect();
     let missing = codecs::missing();
@@ -49,13 +49,13 @@ fn check() -> Result<(), Failure> {
     Ok(())
 }
 
-fn carry_out(order: &str) -> Result<(), Failure> {
-    let order: Order = serde_json::from_str(order).map_err(Failure::Order)?;
+fn carry_out(order: &str) -> Result<(), OrderFailure> {
+    let order: Order = serde_json::from_str(order).map_err(OrderFailure::Order)?;
     let file = File::from(io::stdin().as_fd().try_clone_to_owned()?);
     let mut out = BufWriter::new(io::stdout().lock());
     end_with_parent()?;
     // Fails if the node has ended before that.
-    write_frame(&mut out, &Frame::Progress(0))?;
+    write_frame(&mut out, &OutputFrameMessage::Progress(0))?;
     out.flush()?;
     start()?;
     let memory_bytes_max = if let Order::Still(it) = &order { it.memory_bytes_max } else { None };
@@ -63,24 +63,26 @@ fn carry_out(order: &str) -> Result<(), Failure> {
         eprintln!("media-worker: not confined by {lacking}, which this kernel does not allow");
     }
     let report = match made(&order, file, &mut out) {
-        Err(Failure::Refused(refusal)) => Report::Refused(Refused { reason: refusal.to_string() }),
+        Err(OrderFailure::Refused(refusal)) => {
+            Report::Refused(Refused { reason: refusal.to_string() })
+        }
         report => report?,
     };
-    write_frame(&mut out, &Frame::Report(report))?;
+    write_frame(&mut out, &OutputFrameMessage::Report(report))?;
     out.flush()?;
     Ok(())
 }
 
-fn start() -> Result<(), Failure> {
-    ffmpeg_next::init().map_err(|it| Failure::Library("starting", it))?;
+fn start() -> Result<(), OrderFailure> {
+    ffmpeg_next::init().map_err(|it| OrderFailure::Library("starting", it))?;
     // The libraries' messages about damaged files are of no use to readers.
     log::set_level(log::Level::Fatal);
     Ok(())
 }
 
-fn made(order: &Order, file: File, out: &mut dyn Write) -> Result<Report, Failure> {
+fn made(order: &Order, file: File, out: &mut dyn Write) -> Result<Report, OrderFailure> {
     let file = Arc::new(file);
-    let source = || Source::open(Arc::clone(&file));
+    let source = || MediaInput::open(Arc::clone(&file));
     match order {
         Order::Probe => probe(source()?).map(Report::Probed),
         Order::Encode(order) => encode(source()?, &[*order], out).map(Report::Track),

@@ -9,29 +9,29 @@ use ffmpeg_next::rescale::TIME_BASE;
 use ffmpeg_next::{ChannelLayout, Error, Rescale, filter, frame, media};
 use transcode::{MadeTrack, SoundOrder};
 
-use crate::aac::{Encoding, SAMPLE, SAMPLES_PER_SECOND};
-use crate::decoding::Decoding;
-use crate::failure::{Failure, Refusal};
+use crate::aac::{AacEncoder, SAMPLE, SAMPLES_PER_SECOND};
+use crate::decoding::TrackDecoder;
+use crate::failure::{MediaRefusal, OrderFailure};
 use crate::foreign;
 use crate::limits::DURATION_SECONDS_MAX;
-use crate::source::{Source, Track};
+use crate::source::{InputTrack, MediaInput};
 
 /// Sound on its way from a decoder to the encoder.
-struct Sound {
-    track: Track,
+struct AudioPipeline {
+    track: InputTrack,
     /// When the picture begins, on the track's scale. The sound is encoded from there on.
     begins_at: i64,
-    resampler: Option<(Shape, filter::Graph)>,
+    resampler: Option<(ResamplerInput, filter::Graph)>,
     /// Where the next frame should begin, in ticks of the track after its beginning.
     expected: i64,
     /// Samples that were encoded.
     made: i64,
-    encoding: Encoding,
+    encoding: AacEncoder,
 }
 
 /// What a resampler is made for. Any of it may change in the middle of a track.
 #[derive(Clone, Copy, Eq, PartialEq)]
-struct Shape {
+struct ResamplerInput {
     rate: u32,
     format: Sample,
     layout: ChannelLayout,
@@ -39,24 +39,24 @@ struct Shape {
 
 /// Encodes what is ordered.
 pub(crate) fn sound(
-    mut source: Source,
+    mut source: MediaInput,
     order: SoundOrder,
     out: &mut dyn Write,
-) -> Result<MadeTrack, Failure> {
+) -> Result<MadeTrack, OrderFailure> {
     let picture = source.picture()?;
     let track = source.track_of(order.stream, media::Type::Audio)?;
     source.read_only(track.index);
     let length = source.input.duration();
     let length = if length == AV_NOPTS_VALUE { 0 } else { length.rescale(TIME_BASE, SAMPLE) };
-    let mut sound = Sound {
+    let mut sound = AudioPipeline {
         track,
         begins_at: picture.starts_at.rescale(picture.time_base, track.time_base),
         resampler: None,
         expected: 0,
         made: 0,
-        encoding: Encoding::begin(order.segment_seconds, length)?,
+        encoding: AacEncoder::begin(order.segment_seconds, length)?,
     };
-    let mut decoding = Decoding::begin(&source, track)?;
+    let mut decoding = TrackDecoder::begin(&source, track)?;
     let mut frame = frame::Audio::empty();
     while decoding.next(&mut source, &mut frame)? {
         sound.take(&mut frame, out)?;
@@ -64,15 +64,15 @@ pub(crate) fn sound(
     sound.finish(decoding.damaged, out)
 }
 
-impl Sound {
-    fn take(&mut self, frame: &mut frame::Audio, out: &mut dyn Write) -> Result<(), Failure> {
+impl AudioPipeline {
+    fn take(&mut self, frame: &mut frame::Audio, out: &mut dyn Write) -> Result<(), OrderFailure> {
         let second = 1.rescale((1, 1), self.track.time_base).max(1);
         let at = frame.timestamp().map(|it| it.saturating_sub(self.begins_at));
         let at = at.unwrap_or(self.expected);
         if at / second > i64::try_from(DURATION_SECONDS_MAX).unwrap_or(i64::MAX) {
-            return Err(Refusal::TooLong.into());
+            return Err(MediaRefusal::TooLong.into());
         }
-        let shape = Shape::of(frame);
+        let shape = ResamplerInput::of(frame);
         // The resampler fills holes, but keeps all of one in memory: long ones come in pieces.
         while at.saturating_sub(self.expected) > second {
             let mut silence = shape.silence();
@@ -90,10 +90,10 @@ impl Sound {
     /// Takes the sound out of a frame.
     fn resample(
         &mut self,
-        shape: Shape,
+        shape: ResamplerInput,
         frame: &frame::Audio,
         out: &mut dyn Write,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), OrderFailure> {
         if self.resampler.as_ref().is_none_or(|(of, _)| *of != shape) {
             let graph = self.build(shape).map_err(refused)?;
             self.resampler = Some((shape, graph));
@@ -104,7 +104,7 @@ impl Sound {
         self.encode(out)
     }
 
-    fn encode(&mut self, out: &mut dyn Write) -> Result<(), Failure> {
+    fn encode(&mut self, out: &mut dyn Write) -> Result<(), OrderFailure> {
         let Some(mut sink) = self.filter("out") else { return Ok(()) };
         let mut frame = frame::Audio::empty();
         loop {
@@ -120,8 +120,8 @@ impl Sound {
         }
     }
 
-    fn finish(mut self, damaged: u64, out: &mut dyn Write) -> Result<MadeTrack, Failure> {
-        let mut source = self.filter("in").ok_or(Refusal::SoundDamaged)?;
+    fn finish(mut self, damaged: u64, out: &mut dyn Write) -> Result<MadeTrack, OrderFailure> {
+        let mut source = self.filter("in").ok_or(MediaRefusal::SoundDamaged)?;
         source.source().flush().map_err(refused)?;
         self.encode(out)?;
         self.encoding.finish(damaged, out)
@@ -132,9 +132,9 @@ impl Sound {
     }
 
     /// Brings sound into the form that the encoder takes, and fills its holes with silence.
-    fn build(&self, shape: Shape) -> Result<filter::Graph, Error> {
+    fn build(&self, shape: ResamplerInput) -> Result<filter::Graph, Error> {
         let find = |name| filter::find(name).ok_or(Error::FilterNotFound);
-        let Shape { rate, format, layout } = shape;
+        let ResamplerInput { rate, format, layout } = shape;
         let input = format!(
             "time_base={}:sample_rate={rate}:sample_fmt={}:channel_layout=0x{:x}",
             self.track.time_base,
@@ -158,7 +158,7 @@ impl Sound {
     }
 }
 
-impl Shape {
+impl ResamplerInput {
     fn of(frame: &frame::Audio) -> Self {
         let layout = frame.channel_layout();
         let channels = i32::from(frame.channels());
@@ -178,6 +178,6 @@ impl Shape {
     }
 }
 
-fn refused(error: Error) -> Failure {
-    Failure::of_input(error, Refusal::SoundDamaged)
+fn refused(error: Error) -> OrderFailure {
+    OrderFailure::of_input(error, MediaRefusal::SoundDamaged)
 }

@@ -11,13 +11,12 @@ use ffmpeg_next::format::context::{Input, StreamIo};
 use ffmpeg_next::format::stream::Disposition;
 use ffmpeg_next::{Dictionary, Error, Packet, Rational, Rescale, format, media};
 
-use crate::codecs;
-use crate::failure::{Failure, Refusal};
-use crate::foreign;
+use crate::failure::{MediaRefusal, OrderFailure};
 use crate::limits::{
     KEPT_BYTES_MAX, PROBED_BYTES, PROBED_MICROSECONDS, READ_ERRORS_MAX, STREAMS_MAX,
 };
-use crate::timeline::Timeline;
+use crate::timeline::TimestampRepair;
+use crate::{codecs, foreign};
 
 /// Formats that are read, by the names of their readers. Playlists and series of pictures are never among them: they
 /// name other files.
@@ -31,21 +30,21 @@ const STREAMS: [&str; 3] = ["mpeg", "mpegts", "ogg"];
 const BEGINNING_BYTES: usize = 189;
 
 /// An opened file.
-pub(crate) struct Source {
+pub(crate) struct MediaInput {
     file: Arc<File>,
     pub(crate) input: Input,
     /// The only track that is read, if not all are.
     only: Option<usize>,
     errors: u32,
     /// The time stamps of a stream.
-    timeline: Option<Timeline>,
+    timeline: Option<TimestampRepair>,
     /// Packets that a seek in a stream has read ahead.
     ahead: VecDeque<Packet>,
 }
 
 /// A track of a file.
 #[derive(Clone, Copy)]
-pub(crate) struct Track {
+pub(crate) struct InputTrack {
     /// Its number among the streams of the file.
     pub(crate) index: usize,
     /// Length of a tick of its time stamps, in seconds.
@@ -54,9 +53,9 @@ pub(crate) struct Track {
     pub(crate) starts_at: i64,
 }
 
-impl Source {
+impl MediaInput {
     /// Opens a file. Nothing but its bytes is read, whatever it refers to.
-    pub(crate) fn open(file: Arc<File>) -> Result<Self, Failure> {
+    pub(crate) fn open(file: Arc<File>) -> Result<Self, OrderFailure> {
         let mut options = Dictionary::new();
         options.set("format_whitelist", FORMATS);
         options.set("protocol_whitelist", "none");
@@ -66,14 +65,14 @@ impl Source {
         // It may have been opened before.
         (&*file).rewind()?;
         let stream = StreamIo::from_read_seek(Arc::clone(&file))
-            .map_err(|it| Failure::Library("reading", it))?;
+            .map_err(|it| OrderFailure::Library("reading", it))?;
         let input = format::input_from_stream(stream, None, Some(options))
-            .map_err(|it| Failure::of_input(it, refusal(&file)))?;
+            .map_err(|it| OrderFailure::of_input(it, refusal(&file)))?;
         let count = input.streams().count();
         if count > STREAMS_MAX {
-            return Err(Refusal::StreamCount(count).into());
+            return Err(MediaRefusal::StreamCount(count).into());
         }
-        let timeline = STREAMS.contains(&input.format().name()).then(Timeline::default);
+        let timeline = STREAMS.contains(&input.format().name()).then(TimestampRepair::default);
         Ok(Self { file, input, only: None, errors: 0, timeline, ahead: VecDeque::new() })
     }
 
@@ -83,7 +82,7 @@ impl Source {
     }
 
     /// Restarts at the first packet.
-    pub(crate) fn reopen(&mut self) -> Result<(), Failure> {
+    pub(crate) fn reopen(&mut self) -> Result<(), OrderFailure> {
         let only = self.only;
         *self = Self::open(Arc::clone(&self.file))?;
         if let Some(index) = only {
@@ -102,8 +101,8 @@ impl Source {
     }
 
     /// The track with the moving picture. Of several it is the default one, or else the largest.
-    pub(crate) fn picture(&self) -> Result<Track, Failure> {
-        let mut refusal = Refusal::NoPicture;
+    pub(crate) fn picture(&self) -> Result<InputTrack, OrderFailure> {
+        let mut refusal = MediaRefusal::NoPicture;
         let mut best = None;
         for stream in self.input.streams() {
             let parameters = stream.parameters();
@@ -113,7 +112,7 @@ impl Source {
                 continue;
             }
             if codecs::decoder_of(parameters.id()).is_none() {
-                refusal = Refusal::Codec;
+                refusal = MediaRefusal::Codec;
                 continue;
             }
             let (width, height) = foreign::size(&parameters);
@@ -128,23 +127,27 @@ impl Source {
     }
 
     /// A track of a kind, by its number.
-    pub(crate) fn track_of(&self, stream: u32, medium: media::Type) -> Result<Track, Failure> {
+    pub(crate) fn track_of(
+        &self,
+        stream: u32,
+        medium: media::Type,
+    ) -> Result<InputTrack, OrderFailure> {
         let index = stream as usize;
         let is_right =
             self.input.stream(index).is_some_and(|it| it.parameters().medium() == medium);
-        if is_right { self.track(index) } else { Err(Refusal::NoTrack(stream).into()) }
+        if is_right { self.track(index) } else { Err(MediaRefusal::NoTrack(stream).into()) }
     }
 
-    fn track(&self, index: usize) -> Result<Track, Failure> {
+    fn track(&self, index: usize) -> Result<InputTrack, OrderFailure> {
         let number = u32::try_from(index).unwrap_or(u32::MAX);
-        let stream = self.input.stream(index).ok_or(Refusal::NoTrack(number))?;
+        let stream = self.input.stream(index).ok_or(MediaRefusal::NoTrack(number))?;
         let (time_base, starts_at) = (stream.time_base(), stream.start_time());
         let starts_at = if starts_at == AV_NOPTS_VALUE { 0 } else { starts_at };
-        Ok(Track { index, time_base, starts_at })
+        Ok(InputTrack { index, time_base, starts_at })
     }
 
     /// Reads the next packet of a track. None at the end of the file.
-    pub(crate) fn read(&mut self, track: &Track) -> Result<Option<Packet>, Failure> {
+    pub(crate) fn read(&mut self, track: &InputTrack) -> Result<Option<Packet>, OrderFailure> {
         loop {
             match self.read_any()? {
                 Some(packet) if packet.stream() != track.index => {}
@@ -154,7 +157,7 @@ impl Source {
     }
 
     /// Reads the next packet, of any track.
-    pub(crate) fn read_any(&mut self) -> Result<Option<Packet>, Failure> {
+    pub(crate) fn read_any(&mut self) -> Result<Option<Packet>, OrderFailure> {
         if let Some(packet) = self.ahead.pop_front() {
             return Ok(Some(packet));
         }
@@ -173,9 +176,9 @@ impl Source {
                 Err(Error::Eof) => return Ok(None),
                 Err(it) => {
                     self.errors += 1;
-                    let failure = Failure::of_input(it, Refusal::ReadErrors);
+                    let failure = OrderFailure::of_input(it, MediaRefusal::ReadErrors);
                     if self.errors > READ_ERRORS_MAX
-                        || !matches!(failure, Failure::Refused(Refusal::ReadErrors))
+                        || !matches!(failure, OrderFailure::Refused(MediaRefusal::ReadErrors))
                     {
                         return Err(failure);
                     }
@@ -187,7 +190,7 @@ impl Source {
     /// Moves to a key frame that is shown at `target` or before, so that all that is shown from `target` on can be decoded.
     ///
     /// Where a seek lands has to be looked at: indexes are sorted by when frames are decoded.
-    pub(crate) fn seek(&mut self, track: &Track, target: i64) -> Result<(), Failure> {
+    pub(crate) fn seek(&mut self, track: &InputTrack, target: i64) -> Result<(), OrderFailure> {
         if self.is_stream() {
             if !self.read_up_to(track, target)? {
                 self.reopen()?;
@@ -218,7 +221,7 @@ impl Source {
     }
 
     /// Reads on, and keeps the packets from the last key frame that is shown at `target` or before. False if there is none.
-    fn read_up_to(&mut self, track: &Track, target: i64) -> Result<bool, Failure> {
+    fn read_up_to(&mut self, track: &InputTrack, target: i64) -> Result<bool, OrderFailure> {
         let (mut kept, mut bytes) = (VecDeque::new(), 0);
         while bytes < KEPT_BYTES_MAX
             && let Some(packet) = self.read(track)?
@@ -244,7 +247,7 @@ impl Source {
     }
 
     /// When the next key frame is shown.
-    fn next_key(&mut self, track: &Track) -> Result<Option<i64>, Failure> {
+    fn next_key(&mut self, track: &InputTrack) -> Result<Option<i64>, OrderFailure> {
         while let Some(packet) = self.read(track)? {
             if packet.is_key() {
                 return Ok(packet.pts().or(packet.dts()));
@@ -255,10 +258,10 @@ impl Source {
 }
 
 /// Why a file cannot be opened: it is no video, unless it begins like one.
-fn refusal(file: &File) -> Refusal {
+fn refusal(file: &File) -> MediaRefusal {
     let mut bytes = [0; BEGINNING_BYTES];
     let is_read = file.read_exact_at(&mut bytes, 0).is_ok();
-    if is_read && is_video(&bytes) { Refusal::Damaged } else { Refusal::Format }
+    if is_read && is_video(&bytes) { MediaRefusal::Damaged } else { MediaRefusal::Format }
 }
 
 /// Whether a file that begins so is meant to be MP4, MOV, Matroska, AVI or MPEG-TS.

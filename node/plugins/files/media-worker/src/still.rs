@@ -5,11 +5,11 @@ use std::io::{Read, Write};
 
 use ffmpeg_next::frame::side_data;
 use ffmpeg_next::{Dictionary, Error, Packet, codec, decoder, frame};
-use transcode::{Frame, MadeStill, StillFormat, StillOrder, write_frame};
+use transcode::{MadeStill, OutputFrameMessage, StillFormat, StillOrder, write_frame};
 
-use crate::failure::{Failure, Refusal};
+use crate::failure::{MediaRefusal, OrderFailure};
 use crate::filters::{build, pass, tone_mapped};
-use crate::foreign::Colours;
+use crate::foreign::ColourDescription;
 use crate::heif;
 use crate::limits::STILL_PIXELS_MAX;
 
@@ -20,12 +20,12 @@ const PIXEL_BYTES: usize = 4;
 const SCALING: &str = "flags=bicubic+accurate_rnd+full_chroma_int";
 
 /// A picture as it is stored.
-pub(crate) struct Stored {
+pub(crate) struct StoredPicture {
     pub(crate) picture: frame::Video,
     /// How opaque each pixel is, if that is a picture of its own.
     pub(crate) alpha: Option<frame::Video>,
     /// The part that is shown.
-    pub(crate) area: Area,
+    pub(crate) area: PixelArea,
     /// Filters that turn that part upright, each with a comma behind it.
     pub(crate) turns: String,
     /// The ICC profile; empty if there is none.
@@ -34,7 +34,7 @@ pub(crate) struct Stored {
 
 /// A part of a picture, in pixels.
 #[derive(Clone, Copy)]
-pub(crate) struct Area {
+pub(crate) struct PixelArea {
     pub(crate) left: u32,
     pub(crate) top: u32,
     pub(crate) width: u32,
@@ -46,10 +46,10 @@ pub(crate) fn still(
     mut file: &File,
     order: StillOrder,
     out: &mut dyn Write,
-) -> Result<MadeStill, Failure> {
+) -> Result<MadeStill, OrderFailure> {
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
-    let Stored { picture, alpha, area, turns, profile } = match order.format {
+    let StoredPicture { picture, alpha, area, turns, profile } = match order.format {
         StillFormat::Bmp => plain("bmp", &bytes)?,
         StillFormat::Heif => heif::read(&bytes)?,
         StillFormat::Jpeg => plain("mjpeg", &bytes)?,
@@ -61,7 +61,7 @@ pub(crate) fn still(
     let (width, height) = reduced(area, order);
     let crop = format!("crop={}:{}:{}:{}:exact=1", area.width, area.height, area.left, area.top);
     let scale = format!("scale={width}:{height}:{SCALING}");
-    let colours = Colours::of(&picture);
+    let colours = ColourDescription::of(&picture);
     let shown = if colours.is_hdr() {
         let mapped = tone_mapped(colours, width, height);
         format!("{mapped},zscale=t=iec61966-2-1:m=470bg:r=pc,format=yuv444p,{scale}")
@@ -85,28 +85,28 @@ pub(crate) fn still(
         }
     }
     for row in made.data(0).chunks(stride) {
-        write_frame(out, &Frame::Data(row[..row_bytes].to_vec()))?;
+        write_frame(out, &OutputFrameMessage::Data(row[..row_bytes].to_vec()))?;
     }
     // Tone mapping has left sRGB.
     let mut primaries = 0;
     if !colours.is_hdr() {
-        write_frame(out, &Frame::Data(profile))?;
+        write_frame(out, &OutputFrameMessage::Data(profile))?;
         primaries = u8::try_from(colours.primaries).unwrap_or(0);
     }
     Ok(MadeStill { width: made.width(), height: made.height(), primaries })
 }
 
 /// A file that is one packet of a decoder.
-fn plain(decoder: &str, bytes: &[u8]) -> Result<Stored, Failure> {
+fn plain(decoder: &str, bytes: &[u8]) -> Result<StoredPicture, OrderFailure> {
     let picture = decode(decoder, bytes)?;
     let profile = picture.side_data(side_data::Type::IccProfile).map(|it| it.data().to_vec());
-    let (area, profile) = (Area::whole(&picture), profile.unwrap_or_default());
-    Ok(Stored { picture, alpha: None, area, turns: String::new(), profile })
+    let (area, profile) = (PixelArea::whole(&picture), profile.unwrap_or_default());
+    Ok(StoredPicture { picture, alpha: None, area, turns: String::new(), profile })
 }
 
 /// Decodes one picture. Damage is an error: decoders would fill what is missing with grey.
-pub(crate) fn decode(decoder: &str, bytes: &[u8]) -> Result<frame::Video, Failure> {
-    let codec = decoder::find_by_name(decoder).ok_or(Refusal::StillCodec)?;
+pub(crate) fn decode(decoder: &str, bytes: &[u8]) -> Result<frame::Video, OrderFailure> {
+    let codec = decoder::find_by_name(decoder).ok_or(MediaRefusal::StillCodec)?;
     let mut options = Dictionary::new();
     options.set("threads", "1");
     options.set("max_pixels", &STILL_PIXELS_MAX.to_string());
@@ -126,17 +126,20 @@ pub(crate) fn decode(decoder: &str, bytes: &[u8]) -> Result<frame::Video, Failur
 }
 
 /// Sends a picture through filters. They have to leave a whole frame, with its rows from the top down.
-fn filtered(picture: &frame::Video, chain: &str) -> Result<frame::Video, Failure> {
+fn filtered(picture: &frame::Video, chain: &str) -> Result<frame::Video, OrderFailure> {
     build(picture, chain).and_then(|mut it| pass(&mut it, picture)).map_err(refused)
 }
 
-fn refused(error: Error) -> Failure {
+fn refused(error: Error) -> OrderFailure {
     let is_unusual = error == Error::PatchWelcome;
-    Failure::of_input(error, if is_unusual { Refusal::StillCodec } else { Refusal::Still })
+    OrderFailure::of_input(
+        error,
+        if is_unusual { MediaRefusal::StillCodec } else { MediaRefusal::Still },
+    )
 }
 
 /// The size of an area within the limits of an order.
-fn reduced(area: Area, order: StillOrder) -> (u32, u32) {
+fn reduced(area: PixelArea, order: StillOrder) -> (u32, u32) {
     let (width, height) = (f64::from(area.width), f64::from(area.height));
     let by_pixels = (f64::from(order.pixels_max) / (width * height)).sqrt();
     let factor = by_pixels.min(f64::from(order.side_max) / width.max(height)).min(1.0);
@@ -145,7 +148,7 @@ fn reduced(area: Area, order: StillOrder) -> (u32, u32) {
     (scaled(width), scaled(height))
 }
 
-impl Area {
+impl PixelArea {
     pub(crate) fn whole(picture: &frame::Video) -> Self {
         Self { left: 0, top: 0, width: picture.width(), height: picture.height() }
     }

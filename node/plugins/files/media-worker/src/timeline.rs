@@ -19,16 +19,16 @@ const LAG_MAX: i64 = 1_000_000;
 
 /// What is known of the packets so far. All times are in microseconds, and have been moved.
 #[derive(Default)]
-pub(crate) struct Timeline {
+pub(crate) struct TimestampRepair {
     /// The offset of the latest part.
     offset: i64,
     /// The latest time at which a packet is decoded.
     now: Option<i64>,
-    tracks: BTreeMap<usize, Position>,
+    tracks: BTreeMap<usize, TrackPosition>,
 }
 
 /// How far a track is.
-struct Position {
+struct TrackPosition {
     /// The offset of the part that it is in.
     offset: i64,
     /// When its last packet is decoded.
@@ -39,13 +39,13 @@ struct Position {
 
 /// The times of a packet as the file has them, in microseconds.
 #[derive(Clone, Copy)]
-struct Times {
+struct PacketTimes {
     decoded_at: i64,
     shown_at: i64,
     lasts: i64,
 }
 
-impl Timeline {
+impl TimestampRepair {
     /// Moves the time stamps of the next packet of the file.
     pub(crate) fn place(&mut self, packet: &mut Packet, stream: &Stream<'_>) {
         let is_steady =
@@ -54,7 +54,7 @@ impl Timeline {
         let [decoded_at, shown_at, lasts] =
             [decoded_at, packet.pts().unwrap_or(decoded_at), packet.duration()]
                 .map(|it| it.rescale(stream.time_base(), TIME_BASE));
-        let times = Times { decoded_at, shown_at, lasts };
+        let times = PacketTimes { decoded_at, shown_at, lasts };
         let offset = if is_steady { self.offset_of(stream.index(), times) } else { self.offset };
         let offset = offset.rescale(TIME_BASE, stream.time_base());
         packet.set_pts(packet.pts().map(|it| it.saturating_add(offset)));
@@ -62,11 +62,11 @@ impl Timeline {
     }
 
     /// The file's time stamps have 33 bits, so no sum overflows.
-    fn offset_of(&mut self, track: usize, times: Times) -> i64 {
-        let Times { decoded_at, shown_at, lasts } = times;
+    fn offset_of(&mut self, track: usize, times: PacketTimes) -> i64 {
+        let PacketTimes { decoded_at, shown_at, lasts } = times;
         let in_latest = decoded_at + self.offset;
         let now = self.now.unwrap_or(in_latest);
-        let first = Position { offset: self.offset, decoded_at: in_latest, until: in_latest };
+        let first = TrackPosition { offset: self.offset, decoded_at: in_latest, until: in_latest };
         let own = self.tracks.entry(track).or_insert(first);
         let in_own = decoded_at + own.offset;
         if in_own.abs_diff(own.decoded_at) > STEP_MAX {
@@ -92,9 +92,9 @@ mod tests {
     /// Packets of a tenth of a second: the track, when the file has it, and when it is shown, in tenths.
     fn check(packets: &[(usize, i64, i64)]) {
         const TENTH: i64 = 100_000;
-        let mut timeline = Timeline::default();
+        let mut timeline = TimestampRepair::default();
         for &(track, at, expected) in packets {
-            let times = Times { decoded_at: at * TENTH, shown_at: at * TENTH, lasts: TENTH };
+            let times = PacketTimes { decoded_at: at * TENTH, shown_at: at * TENTH, lasts: TENTH };
             assert_eq!(at + timeline.offset_of(track, times) / TENTH, expected, "{track} at {at}");
         }
     }

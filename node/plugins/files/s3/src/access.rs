@@ -23,8 +23,8 @@ use s3s::{S3Request, S3Result, s3_error};
 use crate::backend::Backend;
 use crate::errors::failed;
 use crate::fields::judge_names;
-use crate::public::{Anonymous, Policy};
-use crate::reading::Overrides;
+use crate::public::{AnonymousRequest, PublicReadPolicy};
+use crate::reading::ResponseOverrides;
 use crate::second_pass::FirstPass;
 use crate::text::read_query;
 
@@ -37,7 +37,7 @@ pub(crate) const FORM: ScopeForm = ScopeForm {
 
 /// Finds keys, and decides what they open.
 #[derive(Clone)]
-pub(crate) struct Gate {
+pub(crate) struct S3Authorizer {
     objects: ObjectClient,
     gateway: Arc<Gateway>,
 }
@@ -46,17 +46,17 @@ pub(crate) struct Gate {
 #[derive(Clone, Copy)]
 pub(crate) struct Presigned;
 
-/// A request that was let in. Only [`Gate`] makes it.
-pub(crate) struct Admitted {
+/// A request that was let in. Only [`S3Authorizer`] makes it.
+pub(crate) struct AuthorizedS3Request {
     owner: StorageId,
     /// Acts as the account.
     pub(crate) backend: Backend,
-    gate: Gate,
+    gate: S3Authorizer,
     access_key: String,
     pass: Pass,
 }
 
-impl Admitted {
+impl AuthorizedS3Request {
     /// Refuses a key that was deleted, or whose account was suspended, while the body of the request arrived.
     pub(crate) async fn verify_anew(&self) -> Result<(), Problem> {
         let (authenticator, trace) = (&self.gate.gateway.authenticator, self.pass.trace());
@@ -70,7 +70,7 @@ impl Admitted {
 /// Operations that change nothing begin so.
 const READS: [&str; 3] = ["Get", "Head", "List"];
 
-impl Gate {
+impl S3Authorizer {
     pub(crate) fn new(objects: ObjectClient, gateway: Arc<Gateway>) -> Self {
         Self { objects, gateway }
     }
@@ -123,7 +123,8 @@ impl Gate {
         let hidden = |it: Problem| if it.class.status >= 500 { failed(it) } else { denied() };
         let bucket = cx.s3_path().get_bucket_name().ok_or_else(denied)?.to_owned();
         let options = self.objects.ask_recent(owner, ReadOptions { bucket: bucket.clone() }).await;
-        let policy = Policy::read(&options.map_err(hidden)?.policy.ok_or_else(denied)?, &bucket)?;
+        let policy =
+            PublicReadPolicy::read(&options.map_err(hidden)?.policy.ok_or_else(denied)?, &bucket)?;
         if !policy.allows(cx.s3_op().name(), cx.s3_path(), query) {
             return Err(denied());
         }
@@ -132,7 +133,7 @@ impl Gate {
             return Err(denied());
         }
         let objects = self.objects.on_behalf(pass.caller(), pass.trace());
-        cx.extensions_mut().insert(Arc::new(Admitted {
+        cx.extensions_mut().insert(Arc::new(AuthorizedS3Request {
             owner,
             backend: Backend { objects },
             gate: self.clone(),
@@ -145,7 +146,7 @@ impl Gate {
 }
 
 #[async_trait::async_trait]
-impl S3Auth for Gate {
+impl S3Auth for S3Authorizer {
     async fn get_secret_key(&self, access_key: &str) -> S3Result<SecretKey> {
         if let Some((_, key)) = self.find(access_key).await.map_err(failed)? {
             return Ok(key.secret.into());
@@ -156,16 +157,16 @@ impl S3Auth for Gate {
 }
 
 #[async_trait::async_trait]
-impl S3Access for Gate {
+impl S3Access for S3Authorizer {
     async fn get_object(&self, request: &mut S3Request<GetObjectInput>) -> S3Result<()> {
-        request.extensions.insert(Overrides::default().swap(&mut request.input));
+        request.extensions.insert(ResponseOverrides::default().swap(&mut request.input));
         Ok(())
     }
 
     async fn check(&self, cx: &mut S3AccessContext<'_>) -> S3Result<()> {
         let query = read_query(cx.uri().query().unwrap_or_default())
             .ok_or_else(|| s3_error!(InvalidURI))?;
-        if let Some(&Anonymous(owner)) = cx.extensions_mut().get() {
+        if let Some(&AnonymousRequest(owner)) = cx.extensions_mut().get() {
             return self.check_anonymous(owner, &query, cx).await;
         }
         let verified = cx.extensions_mut().get().map(|it: &FirstPass| it.access_key().to_owned());
@@ -200,7 +201,7 @@ impl S3Access for Gate {
         let objects = self.objects.on_behalf(pass.caller(), pass.trace());
         let owner = StorageId(UserId(owner));
         let (backend, gate) = (Backend { objects }, self.clone());
-        extensions.insert(Arc::new(Admitted { owner, backend, gate, access_key, pass }));
+        extensions.insert(Arc::new(AuthorizedS3Request { owner, backend, gate, access_key, pass }));
         Ok(())
     }
 }
@@ -228,7 +229,7 @@ fn check(key: &AccessKey, cx: &S3AccessContext<'_>) -> S3Result<()> {
 }
 
 /// What the gate has found out about a request.
-pub(crate) fn admitted<T>(request: &S3Request<T>) -> S3Result<&Arc<Admitted>> {
+pub(crate) fn admitted<T>(request: &S3Request<T>) -> S3Result<&Arc<AuthorizedS3Request>> {
     request.extensions.get().ok_or_else(|| s3_error!(AccessDenied))
 }
 

@@ -20,7 +20,7 @@ const UNMET: [&str; 2] = [
 
 /// The XML of an output, which takes the place of what `s3s` writes.
 #[derive(Clone)]
-struct Written(Bytes);
+struct AmendedXml(Bytes);
 
 /// Writes the XML of an output, and takes its texts out: `s3s` fails on control characters, which keys may have.
 fn write<T: Serialize>(mut response: S3Response<T>, clear: fn(&mut T)) -> S3Result<S3Response<T>> {
@@ -28,7 +28,7 @@ fn write<T: Serialize>(mut response: S3Response<T>, clear: fn(&mut T)) -> S3Resu
     let mut serializer = Serializer::new(&mut xml);
     let done = serializer.decl().and_then(|()| response.output.serialize(&mut serializer));
     done.map_err(S3Error::internal_error)?;
-    response.extensions.insert(Written(xml.into()));
+    response.extensions.insert(AmendedXml(xml.into()));
     clear(&mut response.output);
     Ok(response)
 }
@@ -63,7 +63,7 @@ pub(crate) fn written_tags(
 pub(crate) fn amend(response: &mut Response<Body>, trace: Trace, has_attributes: bool) {
     let id = HeaderValue::from_str(&trace.to_string()).expect("digits are ASCII");
     response.headers_mut().insert(X_AMZ_REQUEST_ID, id);
-    if let Some(Written(xml)) = response.extensions_mut().remove() {
+    if let Some(AmendedXml(xml)) = response.extensions_mut().remove() {
         *response.body_mut() = Body::from(xml);
     }
     let Some(bytes) = response.body().bytes().filter(|it| it.starts_with(b"<?xml")) else { return };

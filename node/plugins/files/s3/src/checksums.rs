@@ -30,12 +30,12 @@ pub(crate) struct Digests {
     sums: ChecksumHasher,
     /// Which checksum the client sends, before the content or behind it.
     kind: Option<ChecksumKind>,
-    claimed: Claimed,
+    claimed: ClaimedChecksums,
 }
 
 /// What a client says of content before it sends it, in headers or in the fields of a form.
 #[derive(Default)]
-pub(crate) struct Claimed {
+pub(crate) struct ClaimedChecksums {
     pub(crate) md5: Option<String>,
     pub(crate) checksum: Option<Checksum>,
     /// The kind that is to be stored, also if the client sends none.
@@ -65,7 +65,7 @@ pub(crate) use checksum_of;
 /// What the input of an upload claims.
 macro_rules! claimed {
     ($input:expr) => {
-        $crate::checksums::Claimed {
+        $crate::checksums::ClaimedChecksums {
             md5: $input.content_md5.clone(),
             checksum: $crate::checksums::checksum_of!($input),
             kind: $input.checksum_algorithm.as_ref().map($crate::checksums::kind_of).transpose()?,
@@ -76,7 +76,7 @@ pub(crate) use claimed;
 
 /// Digests of content that has come, as its client says that they are.
 #[derive(Clone, Debug)]
-pub(crate) struct Verified {
+pub(crate) struct VerifiedDigests {
     pub(crate) md5: [u8; 16],
     pub(crate) checksum: Option<Checksum>,
 }
@@ -85,7 +85,7 @@ impl Digests {
     /// The digests that a request needs. `begun` is the kind of checksum that its upload in parts has.
     pub(crate) fn of(
         headers: &HeaderMap,
-        claimed: Claimed,
+        claimed: ClaimedChecksums,
         begun: Option<ChecksumKind>,
     ) -> S3Result<Self> {
         let is_md5 =
@@ -114,7 +114,7 @@ impl Digests {
     }
 
     /// Compares them with what the client says, in headers or behind the content.
-    pub(crate) fn verify<T>(self, request: &S3Request<T>) -> S3Result<Verified> {
+    pub(crate) fn verify<T>(self, request: &S3Request<T>) -> S3Result<VerifiedDigests> {
         let md5: [u8; 16] = self.md5.finalize().into();
         let text =
             |headers: &HeaderMap, name: &str| Some(headers.get(name)?.to_str().ok()?.to_owned());
@@ -122,7 +122,7 @@ impl Digests {
             return Err(s3_error!(BadDigest, "The Content-MD5 is not that of the content."));
         }
         let checksum = read(&self.sums.finalize());
-        let Some(kind) = self.kind else { return Ok(Verified { md5, checksum }) };
+        let Some(kind) = self.kind else { return Ok(VerifiedDigests { md5, checksum }) };
         let (name, _) = HEADERS.iter().find(|it| it.1 == kind).expect("it has a header");
         let earlier = || request.extensions.get::<FirstPass>()?.trailers.as_ref();
         let trailers = request.trailing_headers.as_ref().or_else(earlier);
@@ -131,7 +131,7 @@ impl Digests {
         if stated.as_ref() != checksum.as_ref().map(|it| &it.text) {
             return Err(s3_error!(BadDigest, "The {name} is not that of the content."));
         }
-        Ok(Verified { md5, checksum })
+        Ok(VerifiedDigests { md5, checksum })
     }
 }
 

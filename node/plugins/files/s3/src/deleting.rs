@@ -21,13 +21,13 @@ const OBJECTS_MAX: usize = 1_000;
 
 /// How an object has to be for its deletion.
 #[derive(Default, PartialEq)]
-struct Expected {
+struct DeletePrecondition {
     etag: Option<ETagCondition>,
     modified_at: Option<Timestamp>,
     size: Option<i64>,
 }
 
-impl Expected {
+impl DeletePrecondition {
     fn is_any(&self) -> bool {
         *self == Self { etag: Some(ETagCondition::Any), ..Self::default() }
     }
@@ -39,7 +39,7 @@ impl Expected {
     }
 }
 
-fn read_object(object: ObjectIdentifier) -> S3Result<(DeletedKey, Expected)> {
+fn read_object(object: ObjectIdentifier) -> S3Result<(DeletedKey, DeletePrecondition)> {
     let ObjectIdentifier { e_tag, key, last_modified_time: modified_at, size, version_id } = object;
     if key.is_empty() || key.len() > KEY_BYTES_MAX {
         return Err(s3_error!(KeyTooLongError, "A key has 1 to {KEY_BYTES_MAX} bytes."));
@@ -47,7 +47,7 @@ fn read_object(object: ObjectIdentifier) -> S3Result<(DeletedKey, Expected)> {
     let etag = e_tag
         .map(|it| if it.value() == "*" { ETagCondition::Any } else { ETagCondition::ETag(it) });
     let version = read_version(version_id.as_deref())?;
-    Ok((DeletedKey { key, version }, Expected { etag, modified_at, size }))
+    Ok((DeletedKey { key, version }, DeletePrecondition { etag, modified_at, size }))
 }
 
 impl Backend {
@@ -74,7 +74,7 @@ impl Backend {
         owner: StorageId,
         bucket: &str,
         object: DeletedKey,
-        expected: &Expected,
+        expected: &DeletePrecondition,
     ) -> S3Result<Option<VersionName>> {
         let place = ObjectPlace { bucket: bucket.to_owned(), key: object.key.clone() };
         let read =
@@ -103,12 +103,12 @@ impl Backend {
         let (owner, input) = (owner(&request)?, request.input);
         let version = read_version(input.version_id.as_deref())?;
         let object = DeletedKey { key: input.key, version };
-        let expected = Expected {
+        let expected = DeletePrecondition {
             etag: input.if_match,
             modified_at: input.if_match_last_modified_time,
             size: input.if_match_size,
         };
-        let marker = if expected == Expected::default() {
+        let marker = if expected == DeletePrecondition::default() {
             self.delete(owner, &input.bucket, &[object]).await?.pop().flatten()
         } else {
             self.delete_if(owner, &input.bucket, object, &expected).await?
@@ -134,7 +134,7 @@ impl Backend {
         for object in objects {
             let (key, version_id) = (Some(object.key.clone()), object.version_id.clone());
             let deleted = match read_object(object) {
-                Ok((object, expected)) if expected == Expected::default() => {
+                Ok((object, expected)) if expected == DeletePrecondition::default() => {
                     plain.push(object);
                     continue;
                 }

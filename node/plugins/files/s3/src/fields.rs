@@ -69,13 +69,13 @@ const OF_LINKS: [&str; 5] =
 const CONDITIONAL: [&str; 3] = ["CompleteMultipartUpload", "CopyObject", "PutObject"];
 
 /// The value of a field as a text.
-pub(crate) trait Stated {
+pub(crate) trait FieldText {
     fn text(&self) -> String;
 }
 
 macro_rules! stated {
     ($method:ident: $($type:ty),+) => {
-        $(impl Stated for $type {
+        $(impl FieldText for $type {
             fn text(&self) -> String {
                 self.$method().into()
             }
@@ -88,21 +88,21 @@ stated!(as_str: String, AnnotationDirective, BucketCannedACL, BucketNamespace, C
     ObjectCannedACL, ObjectLockLegalHoldStatus, ObjectLockMode, ObjectOwnership, RequestPayer, ServerSideEncryption,
     StorageClass, TransitionDefaultMinimumObjectSize);
 
-impl Stated for Timestamp {
+impl FieldText for Timestamp {
     fn text(&self) -> String {
         format!("{self:?}")
     }
 }
 
-impl Stated for Vec<OptionalObjectAttributes> {
+impl FieldText for Vec<OptionalObjectAttributes> {
     fn text(&self) -> String {
         self.iter().map(OptionalObjectAttributes::as_str).collect()
     }
 }
 
 /// Refuses a field of an input that its operation does not read, unless it is harmless.
-pub(crate) fn judge(name: &str, value: Option<&impl Stated>, owner: StorageId) -> S3Result<()> {
-    let Some(value) = value.map(Stated::text) else { return Ok(()) };
+pub(crate) fn judge(name: &str, value: Option<&impl FieldText>, owner: StorageId) -> S3Result<()> {
+    let Some(value) = value.map(FieldText::text) else { return Ok(()) };
     let is_harmless = |(field, values, _): &(&str, &[&str], &str)| {
         *field == name && (values.is_empty() || values.contains(&&*value))
     };

@@ -19,16 +19,16 @@ pub(crate) const HELD_BYTES_MAX: u64 = 129 << 20;
 
 /// Marks a larger form. `s3s` streams its file, whose length it can tell only if no field follows.
 #[derive(Clone, Copy)]
-pub(crate) struct Streamed;
+pub(crate) struct StreamedForm;
 
 /// Stands for the name of the file in any field.
 const FILE_NAME: &str = "${filename}";
 
 /// The fields of a form, with their names in lower case.
 #[derive(Clone, Debug)]
-pub(crate) struct Form(Vec<(String, String)>);
+pub(crate) struct PostForm(Vec<(String, String)>);
 
-impl Form {
+impl PostForm {
     /// Reads the fields. Returns them, and the whole body with the name of the file in its places.
     pub(crate) async fn read(head: &mut Parts, body: Body) -> S3Result<(Self, Body)> {
         let malformed = || {
@@ -76,7 +76,7 @@ impl Form {
         };
         let length = (length - end as u64).saturating_add(fields.len() as u64);
         head.headers.insert(CONTENT_LENGTH, length.into());
-        head.extensions.insert(Streamed);
+        head.extensions.insert(StreamedForm);
         let begun = stream::iter([Ok(Bytes::from(fields)), Ok(Bytes::from(file))]);
         Ok((form, Body::from_stream(begun.chain(body))))
     }

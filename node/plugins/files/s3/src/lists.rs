@@ -17,7 +17,7 @@ use crate::access::owner;
 use crate::backend::Backend;
 use crate::checksums::algorithm_of;
 use crate::errors::failed;
-use crate::text::{Encoding, encode, etag, read_version, timestamp, write_version};
+use crate::text::{ListKeyEncoding, encode, etag, read_version, timestamp, write_version};
 
 /// The only storage class.
 const STANDARD: &str = "STANDARD";
@@ -62,11 +62,11 @@ pub(crate) fn write_owner(owner: StorageId) -> Owner {
 }
 
 /// The delimiter as a response repeats it.
-fn write_delimiter(delimiter: Option<String>, encoding: Encoding) -> Option<String> {
+fn write_delimiter(delimiter: Option<String>, encoding: ListKeyEncoding) -> Option<String> {
     delimiter.filter(|it| !it.is_empty()).map(|it| encoding.write(it))
 }
 
-fn listed(object: ListedObject, owner: Option<StorageId>, encoding: Encoding) -> Object {
+fn listed(object: ListedObject, owner: Option<StorageId>, encoding: ListKeyEncoding) -> Object {
     Object {
         owner: owner.map(write_owner),
         e_tag: Some(etag(&object.etag)),
@@ -78,7 +78,7 @@ fn listed(object: ListedObject, owner: Option<StorageId>, encoding: Encoding) ->
     }
 }
 
-fn folders(folders: Vec<String>, encoding: Encoding) -> CommonPrefixList {
+fn folders(folders: Vec<String>, encoding: ListKeyEncoding) -> CommonPrefixList {
     let prefix = |it| CommonPrefix { prefix: Some(encoding.write(it)) };
     folders.into_iter().map(prefix).collect()
 }
@@ -107,7 +107,7 @@ impl Backend {
         request: S3Request<ListObjectsV2Input>,
     ) -> S3Result<ListObjectsV2Output> {
         let (owner, input) = (owner(&request)?, request.input);
-        let encoding = Encoding::of(input.encoding_type.as_ref())?;
+        let encoding = ListKeyEncoding::of(input.encoding_type.as_ref())?;
         let limit = limit(input.max_keys)?;
         let token =
             input.continuation_token.as_deref().filter(|it| !it.is_empty()).map(percent_decoded);
@@ -147,7 +147,7 @@ impl Backend {
         request: S3Request<ListObjectsInput>,
     ) -> S3Result<ListObjectsOutput> {
         let (owner, input) = (owner(&request)?, request.input);
-        let encoding = Encoding::of(input.encoding_type.as_ref())?;
+        let encoding = ListKeyEncoding::of(input.encoding_type.as_ref())?;
         let limit = limit(input.max_keys)?;
         let list = ListObjects {
             bucket: input.bucket.clone(),
@@ -218,7 +218,7 @@ impl Backend {
         request: S3Request<ListObjectVersionsInput>,
     ) -> S3Result<ListObjectVersionsOutput> {
         let (owner, input) = (owner(&request)?, request.input);
-        let encoding = Encoding::of(input.encoding_type.as_ref())?;
+        let encoding = ListKeyEncoding::of(input.encoding_type.as_ref())?;
         let limit = limit(input.max_keys)?;
         let list = ListVersions {
             bucket: input.bucket.clone(),
@@ -278,7 +278,7 @@ impl Backend {
     ) -> S3Result<ListMultipartUploadsOutput> {
         let (owner, input) = (owner(&request)?, request.input);
         let (encoding, limit) =
-            (Encoding::of(input.encoding_type.as_ref())?, limit(input.max_uploads)?);
+            (ListKeyEncoding::of(input.encoding_type.as_ref())?, limit(input.max_uploads)?);
         let prefix = input.prefix.unwrap_or_default();
         let list = ListUploads { bucket: input.bucket.clone(), prefix: prefix.clone() };
         let after = input.key_marker.unwrap_or_default();

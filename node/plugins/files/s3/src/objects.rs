@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blobs::Received;
+use blobs::StoredContent;
 use bytes::Bytes;
 use entity::digest::hex;
 use files::objects::api::{
@@ -19,11 +19,11 @@ use s3s::{S3Request, S3Result, s3_error};
 
 use crate::access::{admitted, owner};
 use crate::backend::Backend;
-use crate::checksums::{Digests, Verified, claimed, kind_of, set_checksum, type_of};
+use crate::checksums::{Digests, VerifiedDigests, claimed, kind_of, set_checksum, type_of};
 use crate::conditions::{condition, source_conditions};
 use crate::errors::failed;
 use crate::fields::judge;
-use crate::form::Form;
+use crate::form::PostForm;
 use crate::second_pass::FirstPass;
 use crate::tags::{read_form_tags, read_tags};
 use crate::text::{etag, read_version, timestamp, write_version};
@@ -136,7 +136,7 @@ impl Backend {
         &self,
         owner: StorageId,
         request: &mut S3Request<PutObjectInput>,
-    ) -> S3Result<(Received, Verified)> {
+    ) -> S3Result<(StoredContent, VerifiedDigests)> {
         let mut digests = Digests::of(&request.headers, claimed!(request.input), None)?;
         let mut inspect = |piece: &Bytes| digests.update(piece);
         let received = match request.input.body.take() {
@@ -144,7 +144,7 @@ impl Backend {
                 let mut body = body.map_err(io::Error::other);
                 self.objects.receive(owner, &mut body, &mut inspect).await.map_err(failed)?
             }
-            None => Received { body: NewBody::Inline(Vec::new()), size: 0 },
+            None => StoredContent { body: NewBody::Inline(Vec::new()), size: 0 },
         };
         let still_admitted = admitted(request)?.verify_anew().await.map_err(failed);
         match still_admitted.and_then(|()| digests.verify(request)) {
@@ -164,7 +164,7 @@ impl Backend {
     ) -> S3Result<PutObjectOutput> {
         let owner = owner(&request)?;
         self.check_room(owner, request.input.content_length).await?;
-        let field = |name| request.extensions.get::<Form>()?.field(name);
+        let field = |name| request.extensions.get::<PostForm>()?.field(name);
         judge("acl", field("acl"), owner)?;
         let tags = match field("tagging") {
             Some(xml) => read_form_tags(xml)?,

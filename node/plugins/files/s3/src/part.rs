@@ -12,7 +12,7 @@ use gateway::middleware::SANDBOX;
 use gateway::part::{Mount, OpenError, Part};
 
 use crate::requests::is_s3;
-use crate::service::Service;
+use crate::service::S3HttpService;
 
 /// Media types that browsers show in a viewer of their own. That runs no script of the site, and a sandbox would block it.
 const VIEWED: [&str; 5] = ["application/pdf", "audio/mp4", "audio/mpeg", "video/mp4", "video/webm"];
@@ -27,7 +27,7 @@ impl Part for S3 {
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        let service = Service::new(node.need(), Arc::clone(&node.gateway));
+        let service = S3HttpService::new(node.need(), Arc::clone(&node.gateway));
         node.scope_form(crate::access::FORM);
         node.claim("S3", is_s3, &Arc::new(service), serve);
         Ok(())
@@ -35,7 +35,7 @@ impl Part for S3 {
 }
 
 async fn serve(
-    service: Arc<Service>,
+    service: Arc<S3HttpService>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {

@@ -22,9 +22,9 @@ const POLICY_BYTES_MAX: usize = 20 * 1024;
 
 /// A request without a signature, to the storage of this account.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Anonymous(pub(crate) StorageId);
+pub(crate) struct AnonymousRequest(pub(crate) StorageId);
 
-impl Anonymous {
+impl AnonymousRequest {
     /// The account that a request names, and the rest of its address.
     pub(crate) fn of(head: &Parts) -> Option<(Self, Uri)> {
         let rest = head.uri.path_and_query()?.as_str().strip_prefix("/public/")?;
@@ -35,14 +35,14 @@ impl Anonymous {
 
 /// What everybody may do in a bucket.
 #[derive(Debug, Default)]
-pub struct Policy {
+pub struct PublicReadPolicy {
     /// Keys of the objects that may be read. A `*` at the end stands for anything.
     keys: Vec<String>,
     may_list: bool,
     may_locate: bool,
 }
 
-impl Policy {
+impl PublicReadPolicy {
     /// Reads a policy. One that says anything else than what everybody may read is refused, and not applied in part.
     ///
     /// # Errors
@@ -163,7 +163,7 @@ impl Backend {
         request: S3Request<PutBucketPolicyInput>,
     ) -> S3Result<PutBucketPolicyOutput> {
         let (owner, input) = (owner(&request)?, request.input);
-        Policy::read(&input.policy, &input.bucket)?;
+        PublicReadPolicy::read(&input.policy, &input.bucket)?;
         self.set(owner, input.bucket, BucketOption::Policy(Some(input.policy))).await?;
         Ok(PutBucketPolicyOutput {})
     }

@@ -43,7 +43,7 @@ fn not_modified(object: Object) -> S3Error {
 }
 
 /// A part of an object, as a response says it.
-struct Slice {
+struct ObjectRange {
     range: ops::Range<u64>,
     header: Option<String>,
     /// The checksum of these bytes, if there is one.
@@ -52,7 +52,7 @@ struct Slice {
     parts_count: Option<i32>,
 }
 
-impl Slice {
+impl ObjectRange {
     fn whole(object: &Object) -> Self {
         let checksum = object.checksum.clone();
         Self { range: 0..object.size, header: None, checksum, parts_count: None }
@@ -105,9 +105,9 @@ macro_rules! found {
 
 /// The headers that a `GET` wants in place of the stored ones. They pass `s3s` by, which would refuse all but ASCII.
 #[derive(Clone, Default)]
-pub(crate) struct Overrides([Option<String>; 5]);
+pub(crate) struct ResponseOverrides([Option<String>; 5]);
 
-impl Overrides {
+impl ResponseOverrides {
     /// Exchanges them with those of an input.
     pub(crate) fn swap(mut self, input: &mut GetObjectInput) -> Self {
         let fields = [
@@ -199,10 +199,12 @@ impl Backend {
         object: &Object,
         range: Option<Range>,
         part: Option<i32>,
-    ) -> S3Result<Slice> {
+    ) -> S3Result<ObjectRange> {
         let number = match (range, part) {
-            (None, None) => return Ok(Slice::whole(object)),
-            (Some(range), None) => return Ok(Slice::of(range.check(object.size)?, object.size)),
+            (None, None) => return Ok(ObjectRange::whole(object)),
+            (Some(range), None) => {
+                return Ok(ObjectRange::of(range.check(object.size)?, object.size));
+            }
             (Some(_), Some(_)) => {
                 return Err(s3_error!(InvalidRequest, "Ask for a range or a part, not both."));
             }
@@ -214,21 +216,33 @@ impl Backend {
         let Content::Parts(upload) = object.content else {
             let checksum = object.checksum.clone().filter(|it| it.is_of_whole);
             let parts_count = has_one_part(object).then_some(1);
-            let only = Slice { checksum, parts_count, ..Slice::of(0..object.size, object.size) };
+            let only = ObjectRange {
+                checksum,
+                parts_count,
+                ..ObjectRange::of(0..object.size, object.size)
+            };
             return if before == 0 { Ok(only) } else { Err(no_part(1)) };
         };
         let parts = self.parts(owner, upload).await?;
         let part = parts.get(before).ok_or_else(|| no_part(parts.len()))?;
         let from: u64 = parts[..before].iter().map(|it| it.blob.size).sum();
         let (checksum, parts_count) = (part.checksum.clone(), parts.len().try_into().ok());
-        Ok(Slice { checksum, parts_count, ..Slice::of(from..from + part.blob.size, object.size) })
+        Ok(ObjectRange {
+            checksum,
+            parts_count,
+            ..ObjectRange::of(from..from + part.blob.size, object.size)
+        })
     }
 
     pub(crate) async fn get_object(
         &self,
         mut request: S3Request<GetObjectInput>,
     ) -> S3Result<S3Response<GetObjectOutput>> {
-        request.extensions.remove::<Overrides>().unwrap_or_default().swap(&mut request.input);
+        request
+            .extensions
+            .remove::<ResponseOverrides>()
+            .unwrap_or_default()
+            .swap(&mut request.input);
         let (owner, mut input) = (owner(&request)?, request.input);
         let found: FoundObject = found!(self, owner, input);
         let range = input.range.filter(|_| is_range_current(&request.headers, &found.object));

@@ -3,7 +3,7 @@
 use http::request::Parts;
 use http::{HeaderMap, Method, header};
 
-use crate::public::Anonymous;
+use crate::public::AnonymousRequest;
 
 /// How a signature begins.
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
@@ -19,7 +19,7 @@ const ACCESS_KEY: &str = "AWSAccessKeyId=";
 
 /// Whether a request is one of S3, on a port that it shares with others.
 pub fn is_s3(head: &Parts) -> bool {
-    is_signed(head) || is_form(head) || Anonymous::of(head).is_some()
+    is_signed(head) || is_form(head) || AnonymousRequest::of(head).is_some()
 }
 
 /// Whether a request has a signature, in a header or in its address.

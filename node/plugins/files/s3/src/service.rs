@@ -12,12 +12,12 @@ use s3s::config::{S3Config, StaticConfigProvider};
 use s3s::service::{S3Service, S3ServiceBuilder};
 use s3s::{Body, HttpError, S3Error, S3Result, s3_error};
 
-use crate::access::{Gate, Presigned};
+use crate::access::{Presigned, S3Authorizer};
 use crate::amend::amend;
 use crate::backend::Dispatcher;
 use crate::cors::CrossOrigin;
-use crate::form::{FIELD_BYTES_MAX, FIELDS_BYTES_MAX, Form, HELD_BYTES_MAX, Streamed};
-use crate::public::Anonymous;
+use crate::form::{FIELD_BYTES_MAX, FIELDS_BYTES_MAX, HELD_BYTES_MAX, PostForm, StreamedForm};
+use crate::public::AnonymousRequest;
 use crate::requests::{access_key, is_form, is_signed};
 use crate::second_pass::SecondPass;
 use crate::signed::{self, SignedInQuery};
@@ -45,7 +45,7 @@ fn config() -> S3Config {
 }
 
 /// A builder of `s3s` with access control.
-fn guarded(gate: &Gate, config: S3Config) -> S3ServiceBuilder {
+fn guarded(gate: &S3Authorizer, config: S3Config) -> S3ServiceBuilder {
     let mut builder = S3ServiceBuilder::new(Dispatcher);
     // Without these two everything would be open to everyone.
     builder.set_auth(gate.clone());
@@ -55,29 +55,29 @@ fn guarded(gate: &Gate, config: S3Config) -> S3ServiceBuilder {
 }
 
 /// The service of `s3s` that a request passes first.
-fn first_pass(gate: &Gate, settings: S3Config) -> S3Service {
+fn first_pass(gate: &S3Authorizer, settings: S3Config) -> S3Service {
     let mut builder = guarded(gate, settings);
     builder.set_route(SecondPass(guarded(gate, config()).build()));
     builder.build()
 }
 
 /// Serves requests of S3.
-pub(crate) struct Service {
+pub(crate) struct S3HttpService {
     inner: S3Service,
     objects: ObjectClient,
-    gate: Gate,
+    gate: S3Authorizer,
 }
 
-impl Service {
+impl S3HttpService {
     /// Serves the objects of all accounts, each to those who have one of its keys, or as its policies allow.
     pub(crate) fn new(objects: ObjectClient, gateway: Arc<Gateway>) -> Self {
-        let gate = Gate::new(objects.clone(), gateway);
+        let gate = S3Authorizer::new(objects.clone(), gateway);
         Self { inner: first_pass(&gate, config()), objects, gate }
     }
 
     /// The service for a prepared request. `s3s` has no settings for a single request, so one that needs some gets its own.
     fn inner(&self, head: &Parts) -> S3Service {
-        if head.extensions.get::<Streamed>().is_some() {
+        if head.extensions.get::<StreamedForm>().is_some() {
             let mut config = config();
             config.post_object_max_file_size = u64::MAX;
             return first_pass(&self.gate, config);
@@ -145,11 +145,11 @@ impl Service {
             head.extensions.insert(Presigned);
         }
         if is_form(head) {
-            let (form, body) = Form::read(head, body).await?;
+            let (form, body) = PostForm::read(head, body).await?;
             head.extensions.insert(form);
             return Ok(body);
         }
-        match Anonymous::of(head).filter(|_| !is_signed(head)) {
+        match AnonymousRequest::of(head).filter(|_| !is_signed(head)) {
             Some(_) if !head.method.is_safe() => {
                 return Err(s3_error!(AccessDenied, "Sign the request with an access key."));
             }
@@ -176,9 +176,9 @@ impl Service {
 
     /// The CORS rules of the bucket that a page asks for. What cannot be found allows nothing.
     async fn cors_rules(&self, head: &Parts, bucket: &str) -> Vec<CorsRule> {
-        let of_form = head.extensions.get().and_then(Form::access_key).map(str::to_owned);
+        let of_form = head.extensions.get().and_then(PostForm::access_key).map(str::to_owned);
         let owner = match (head.extensions.get(), of_form.or_else(|| access_key(head))) {
-            (Some(Anonymous(owner)), _) => Some(owner.0),
+            (Some(AnonymousRequest(owner)), _) => Some(owner.0),
             (None, Some(key)) => match key.parse::<AccessKeyId>() {
                 Ok(id) => Some(id.owner),
                 Err(_) => match self.gate.find(&key).await {

@@ -85,11 +85,11 @@ pub(crate) fn etag(text: &str) -> ETag {
 
 /// How the keys of a list are written: clients that ask for it get them as in URLs, since XML cannot say every character.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Encoding {
+pub(crate) struct ListKeyEncoding {
     is_url: bool,
 }
 
-impl Encoding {
+impl ListKeyEncoding {
     pub(crate) fn of(wanted: Option<&EncodingType>) -> S3Result<Self> {
         match wanted.map(EncodingType::as_str) {
             None | Some(EncodingType::URL) => Ok(Self { is_url: wanted.is_some() }),

@@ -22,8 +22,8 @@ use s3s::{S3ErrorCode, S3Request, S3Result, s3_error};
 use crate::access::owner;
 use crate::backend::Backend;
 use crate::checksums::{
-    Claimed, Digests, Verified, algorithm_of, checksum_of, claimed, etag_of_parts, kind_of,
-    set_checksum, type_of,
+    ClaimedChecksums, Digests, VerifiedDigests, algorithm_of, checksum_of, claimed, etag_of_parts,
+    kind_of, set_checksum, type_of,
 };
 use crate::combined::{combined, type_note};
 use crate::conditions::{condition, is_same_second, source_conditions};
@@ -42,7 +42,7 @@ fn part_number(number: i32) -> S3Result<u16> {
 }
 
 /// What a completed upload has become.
-struct Completed {
+struct CompletedUpload {
     etag: String,
     version: Option<Id>,
     checksum: Option<Checksum>,
@@ -107,7 +107,7 @@ impl Backend {
         let mut inspect = |piece: &Bytes| digests.update(piece);
         let stored = self.objects.receive_blob(owner, body, &mut inspect).await.map_err(failed)?;
         match digests.verify(request) {
-            Ok(Verified { md5, checksum }) => Ok(NewPart { stored, md5, checksum }),
+            Ok(VerifiedDigests { md5, checksum }) => Ok(NewPart { stored, md5, checksum }),
             Err(error) => {
                 self.objects.discard(owner, stored, None).await;
                 Err(error)
@@ -171,7 +171,7 @@ impl Backend {
         let mut body = self.objects.read(owner, &found, range);
         let first = body.try_next().await.map_err(|it| unread(&it))?;
         let mut body = stream::iter(first.map(Ok)).chain(body);
-        let digests = Digests::of(&request.headers, Claimed::default(), checksum)?;
+        let digests = Digests::of(&request.headers, ClaimedChecksums::default(), checksum)?;
         let part = self.store_part(owner, digests, &request, &mut body).await?;
         let put = PutPart { upload, number, part };
         self.put_part(owner, &put).await?;
@@ -239,7 +239,7 @@ impl Backend {
         owner: StorageId,
         wanted: &[CompletedPart],
         input: &CompleteMultipartUploadInput,
-    ) -> S3Result<Completed> {
+    ) -> S3Result<CompletedUpload> {
         let view = self.upload(owner, &input.upload_id, &input.bucket, &input.key).await?;
         let stored = self.parts(owner, view.upload).await?;
         let chosen = choose(wanted, &stored)?;
@@ -256,7 +256,7 @@ impl Backend {
             condition: condition(input.if_match.clone(), input.if_none_match.clone())?,
         };
         match self.objects.call(owner, &complete).await {
-            Ok(done) => Ok(Completed {
+            Ok(done) => Ok(CompletedUpload {
                 etag: complete.etag,
                 version: done.version,
                 checksum: complete.checksum,
@@ -273,7 +273,7 @@ impl Backend {
         owner: StorageId,
         wanted: &[CompletedPart],
         input: &CompleteMultipartUploadInput,
-    ) -> S3Result<Option<Completed>> {
+    ) -> S3Result<Option<CompletedUpload>> {
         let upload = read_upload(&input.upload_id)?;
         let place = ObjectPlace { bucket: input.bucket.clone(), key: input.key.clone() };
         let object = match self.objects.ask(owner, &FindObject { place, version: None }).await {
@@ -293,7 +293,11 @@ impl Backend {
         let md5s: Option<Vec<_>> = wanted.iter().map(md5).collect();
         let is_same = is_its && md5s.is_some_and(|it| etag_of_parts(it.iter()) == object.etag);
         let version = object.is_versioned.then_some(object.version);
-        Ok(is_same.then_some(Completed { etag: object.etag, version, checksum: object.checksum }))
+        Ok(is_same.then_some(CompletedUpload {
+            etag: object.etag,
+            version,
+            checksum: object.checksum,
+        }))
     }
 
     pub(crate) async fn abort_multipart_upload(

@@ -9,7 +9,7 @@ pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// A frame.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Frame {
+pub enum OutputFrameMessage {
     /// Bytes of what is made, in order.
     Data(Vec<u8>),
     /// So many thousandths are done.
@@ -27,11 +27,13 @@ const REPORT: u8 = 3;
 /// # Errors
 ///
 /// The other side is gone.
-pub fn write_frame(to: &mut (impl Write + ?Sized), frame: &Frame) -> io::Result<()> {
+pub fn write_frame(to: &mut (impl Write + ?Sized), frame: &OutputFrameMessage) -> io::Result<()> {
     match frame {
-        Frame::Data(bytes) => bytes.chunks(FRAME_BYTES_MAX).try_for_each(|it| put(to, DATA, it)),
-        Frame::Progress(thousandths) => put(to, PROGRESS, &thousandths.to_be_bytes()),
-        Frame::Report(report) => put(to, REPORT, &serde_json::to_vec(report)?),
+        OutputFrameMessage::Data(bytes) => {
+            bytes.chunks(FRAME_BYTES_MAX).try_for_each(|it| put(to, DATA, it))
+        }
+        OutputFrameMessage::Progress(thousandths) => put(to, PROGRESS, &thousandths.to_be_bytes()),
+        OutputFrameMessage::Report(report) => put(to, REPORT, &serde_json::to_vec(report)?),
     }
 }
 
@@ -47,7 +49,7 @@ fn put(to: &mut (impl Write + ?Sized), kind: u8, content: &[u8]) -> io::Result<(
 /// # Errors
 ///
 /// It ends too early, or what comes is no frame.
-pub fn read_frame(from: &mut impl Read) -> io::Result<Option<Frame>> {
+pub fn read_frame(from: &mut impl Read) -> io::Result<Option<OutputFrameMessage>> {
     let mut kind = [0];
     if from.read(&mut kind)? == 0 {
         return Ok(None);
@@ -68,14 +70,14 @@ pub fn read_frame(from: &mut impl Read) -> io::Result<Option<Frame>> {
 /// # Errors
 ///
 /// When the bytes are not a valid frame.
-pub fn decode(kind: u8, content: Vec<u8>) -> io::Result<Frame> {
+pub fn decode(kind: u8, content: Vec<u8>) -> io::Result<OutputFrameMessage> {
     match kind {
-        DATA => Ok(Frame::Data(content)),
+        DATA => Ok(OutputFrameMessage::Data(content)),
         PROGRESS => {
             let bytes = content.as_array().ok_or_else(|| invalid("progress has two bytes"))?;
-            Ok(Frame::Progress(u16::from_be_bytes(*bytes)))
+            Ok(OutputFrameMessage::Progress(u16::from_be_bytes(*bytes)))
         }
-        REPORT => Ok(Frame::Report(serde_json::from_slice(&content)?)),
+        REPORT => Ok(OutputFrameMessage::Report(serde_json::from_slice(&content)?)),
         _ => Err(invalid("a frame of no kind")),
     }
 }
@@ -92,7 +94,11 @@ mod tests {
     #[test]
     fn frames_come_back() {
         let refused = Report::Refused(Refused { reason: "It is no video.".to_owned() });
-        let frames = [Frame::Data(vec![7; 3]), Frame::Progress(999), Frame::Report(refused)];
+        let frames = [
+            OutputFrameMessage::Data(vec![7; 3]),
+            OutputFrameMessage::Progress(999),
+            OutputFrameMessage::Report(refused),
+        ];
         let mut written = Vec::new();
         for frame in &frames {
             write_frame(&mut written, frame).unwrap();

@@ -6,8 +6,8 @@
 //! - as standard input the file, which it may seek in
 //! - an empty environment
 //!
-//! It writes [`frame`]s to standard output: [`Frame::Data`] with what it makes, [`Frame::Progress`] now and then, and last
-//! [`Frame::Report`]. A process that ends without a report has crashed, or met a limit. With the argument
+//! It writes [`frame`]s to standard output: [`OutputFrameMessage::Data`] with what it makes, [`OutputFrameMessage::Progress`] now and then, and last
+//! [`OutputFrameMessage::Report`]. A process that ends without a report has crashed, or met a limit. With the argument
 //! [`CHECK`] it writes [`Checked`] as a line of JSON, and ends.
 
 pub mod frame;
@@ -15,7 +15,7 @@ pub mod order;
 pub mod program;
 pub mod report;
 
-pub use frame::{Frame, read_frame, write_frame};
+pub use frame::{OutputFrameMessage, read_frame, write_frame};
 pub use order::{EncodeOrder, Order, PicturesOrder, Rate, SoundOrder, StillFormat, StillOrder};
 pub use program::{CHECK, PROGRAM};
 pub use report::{

@@ -18,7 +18,7 @@ use tasks::Shared;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-use crate::erasure::sweep::Sweep;
+use crate::erasure::sweep::ErasureSweep;
 use crate::erasure::texts;
 
 /// A payload in this queue is the id of an account.
@@ -99,7 +99,7 @@ impl Eraser {
             let began = Instant::now();
             let (ids, users): (Vec<_>, Vec<_>) =
                 self.waiting.with(|it| it.clone().into_iter().take(ACCOUNTS_MAX.into()).unzip());
-            let swept = Box::pin(Sweep::of_accounts(&self.client, users).run()).await;
+            let swept = Box::pin(ErasureSweep::of_accounts(&self.client, users).run()).await;
             *next_sweep = Instant::now() + began.elapsed() * PAUSE_FACTOR;
             swept.map_err(|it| Failure::retry(it.detail))?;
             self.waiting.with(|it| it.retain(|id, _| !ids.contains(id)));

@@ -39,7 +39,7 @@ const NODE_SILENT: ProblemClass = ProblemClass { status: 503, code: "unavailable
 /// Texts, each with the time before which its copies go.
 pub(crate) type DeletedTexts = BTreeMap<TextSource, Time>;
 
-pub(crate) struct Sweep<'a> {
+pub(crate) struct ErasureSweep<'a> {
     client: &'a Client,
     accounts: Erasure,
     texts: DeletedTexts,
@@ -47,7 +47,7 @@ pub(crate) struct Sweep<'a> {
     excerpts: BTreeSet<(UserId, String)>,
 }
 
-impl<'a> Sweep<'a> {
+impl<'a> ErasureSweep<'a> {
     pub(crate) fn of_accounts(client: &'a Client, users: Vec<UserId>) -> Self {
         let erased = own_events(client).filter(|it| !REMOVALS.iter().any(|end| it.ends_with(end)));
         let accounts = Erasure { users, events: erased.map(str::to_owned).collect() };

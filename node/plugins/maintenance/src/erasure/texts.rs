@@ -15,7 +15,7 @@ use runtime::led;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::erasure::sweep::{DeletedTexts, Sweep, all_nodes_erase_texts, own_events};
+use crate::erasure::sweep::{DeletedTexts, ErasureSweep, all_nodes_erase_texts, own_events};
 
 /// Poll interval for deletions.
 const PERIOD: Duration = Duration::from_secs(3);
@@ -36,20 +36,20 @@ const PAUSE_FACTOR: u32 = 9;
 const MESSAGE_WRITTEN: &str = "chat.written";
 
 /// The progress through the event logs.
-struct Finder<'a> {
+struct DeletionScanner<'a> {
     client: &'a Client,
     /// The last event of each shard that was looked at.
     positions: BTreeMap<ShardId, Offset>,
     /// The newest message of each conversation, and its time. An event up to that position is an edit.
     newest: BTreeMap<Id, (u64, Time)>,
     found: DeletedTexts,
-    unfinished: Option<Sweep<'a>>,
+    unfinished: Option<ErasureSweep<'a>>,
 }
 
 /// Runs until the node ends.
 pub(crate) async fn erase(client: Client) {
     let (positions, newest, found, unfinished) = Default::default();
-    let mut finder = Finder { client: &client, positions, newest, found, unfinished };
+    let mut finder = DeletionScanner { client: &client, positions, newest, found, unfinished };
     let context = client.router().peers().context();
     loop {
         context.tick(PERIOD).await;
@@ -67,7 +67,7 @@ pub(crate) async fn erase(client: Client) {
     }
 }
 
-impl Finder<'_> {
+impl DeletionScanner<'_> {
     async fn step(&mut self) -> Result<(), Problem> {
         let client = self.client;
         if self.unfinished.is_none() {
@@ -78,7 +78,7 @@ impl Finder<'_> {
             let hours = client.node().registry().settings.get::<EventsKeptHours>();
             let (now, found) = (client.now(), std::mem::take(&mut self.found));
             self.newest.retain(|_, (_, at)| now.since(*at) <= Duration::from_hours(hours));
-            self.unfinished = (!found.is_empty()).then(|| Sweep::of_texts(client, found));
+            self.unfinished = (!found.is_empty()).then(|| ErasureSweep::of_texts(client, found));
         }
         if let Some(sweep) = &mut self.unfinished {
             sweep.run().await?;

@@ -2,7 +2,7 @@
 
 use std::mem::take;
 
-use backup::{BLOBS_AT_ONCE, Progress, SOURCE_UNKNOWN, copy_blob, unless_damaged};
+use backup::{BLOBS_AT_ONCE, ProgressReporter, SOURCE_UNKNOWN, copy_blob, unless_damaged};
 use base::accounts::api::{FindOwner, HandleName};
 use blobs::{BlobName, ObjectClient};
 use entity::{Address, Data, Id, Key, Problem, Release};
@@ -27,7 +27,7 @@ const BATCH_BLOB_BYTES: u64 = 256 << 20;
 /// Most lost objects that the report names. The log has all.
 const NAMED_MAX: usize = 100;
 
-struct Import<'a> {
+struct BucketRestoreRun<'a> {
     objects: &'a ObjectClient,
     owner: StorageId,
     storage: Address,
@@ -46,8 +46,13 @@ pub(crate) async fn restore(
     objects.check_shared()?;
     let found = answered(async || ask(objects.client(), account, &FindOwner {}).await).await?;
     let (owner, at) = (StorageId(found.user), extract.moment.at);
-    let it =
-        Import { objects, owner, storage: address::<Storages>(&owner), id: objects.id(), order };
+    let it = BucketRestoreRun {
+        objects,
+        owner,
+        storage: address::<Storages>(&owner),
+        id: objects.id(),
+        order,
+    };
     it.step(BucketImportStep::Begin(LEASE_SECONDS)).await?;
     let import = async {
         extract.load(std::slice::from_ref(&it.storage)).await?;
@@ -69,7 +74,7 @@ pub(crate) async fn restore(
     leased(async |seconds| it.step(BucketImportStep::Renew(seconds)).await, import).await
 }
 
-impl Import<'_> {
+impl BucketRestoreRun<'_> {
     async fn step(&self, step: BucketImportStep) -> Result<(), Problem> {
         let import = ImportBucket { id: self.id, bucket: self.order.name.clone(), step };
         send(self.objects.client(), &self.owner, import).await
@@ -86,7 +91,8 @@ impl Import<'_> {
             present
                 .chain(earlier.map(|it| it.map(|(key, it)| (Some(key.version()), key.object, it))))
         };
-        let progress = Progress::new(extract.report, "restoring objects", count(versions())?);
+        let progress =
+            ProgressReporter::new(extract.report, "restoring objects", count(versions())?);
         let (mut batch, mut bytes, mut blob_bytes) = (Vec::new(), 0, 0);
         for version in versions() {
             let (earlier, key, version) = version?;

@@ -6,9 +6,9 @@ use std::fmt::Display;
 use std::iter::from_fn;
 use std::path::Path;
 
-use backup::{DAMAGED, FOLDER_FAILED, Moment, NOT_FOUND, Progress};
+use backup::{DAMAGED, FOLDER_FAILED, NOT_FOUND, ProgressReporter, RestorePoint};
 use bytes::Bytes;
-use cluster::journal::{Header, State, unpack};
+use cluster::journal::{JournalHeader, JournalState, unpack};
 use cluster::record::Write;
 use cluster::slots::{Directory, SLOTS, ShardId, Slot};
 use cluster::storage;
@@ -26,7 +26,7 @@ const FILES_MAX: usize = 32;
 const PAGE_ROWS: usize = 256;
 
 pub(crate) struct Extract<'a> {
-    pub(crate) moment: &'a Moment,
+    pub(crate) moment: &'a RestorePoint,
     pub(crate) report: &'a dyn Fn(&str),
     /// It has a group for each shard.
     engine: FjallEngine,
@@ -37,7 +37,7 @@ pub(crate) struct Extract<'a> {
 
 impl<'a> Extract<'a> {
     pub(crate) fn open(
-        moment: &'a Moment,
+        moment: &'a RestorePoint,
         folder: &Path,
         free_bytes_min: u64,
         report: &'a dyn Fn(&str),
@@ -58,7 +58,7 @@ impl<'a> Extract<'a> {
         let shards: BTreeSet<_> =
             entities.iter().flat_map(|it| candidates(Slot::of(&it.key))).collect();
         let chunks = moment.chunk_count(shards.iter().copied());
-        let progress = Progress::new(self.report, "reading the backup", chunks);
+        let progress = ProgressReporter::new(self.report, "reading the backup", chunks);
         let prefixes_of = |it: &Address| {
             [storage::entity_prefix(it).into(), storage::journal(it), storage::journal_prefix(it)]
         };
@@ -110,8 +110,8 @@ impl<'a> Extract<'a> {
             DAMAGED.because(format!("The journal of a large command is unreadable: {error}."))
         };
         let header = self.engine.get(shard.0, &storage::journal(of)).map_err(scratch_failed)?;
-        let header = header.map(|it| Header::decode(&it)).transpose().map_err(unreadable)?;
-        if header.is_none_or(|it| it.state != State::Committed) {
+        let header = header.map(|it| JournalHeader::decode(&it)).transpose().map_err(unreadable)?;
+        if header.is_none_or(|it| it.state != JournalState::Committed) {
             return Ok(());
         }
         let (prefix, mut range) = (storage::entity_prefix(of), storage::journal_parts(of, 0, 1));

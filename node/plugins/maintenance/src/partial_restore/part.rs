@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fs, io};
 
-use backup::{Archive, Moment, Settings, check_target, run_apart};
+use backup::{Archive, RestorePoint, Settings, check_target, run_apart};
 use base::accounts::api::HandleName;
 use blobs::ObjectClient;
 use boot::secret::Secret;
@@ -65,7 +65,7 @@ pub(crate) struct StartRestore {
 }
 
 /// What is restored, as the order was understood.
-enum Source {
+enum RestoreSource {
     Store { old: StoreName, new: StoreName },
     Bucket { account: HandleName, old: String },
 }
@@ -131,17 +131,17 @@ impl Part for PartialRestore {
 }
 
 impl StartRestore {
-    fn source(&self) -> Result<Source, String> {
+    fn source(&self) -> Result<RestoreSource, String> {
         check_target(&self.target).map_err(|why| format!("target: {why}."))?;
         match (self.store.clone(), self.bucket.clone(), self.account.clone()) {
             (Some(old), None, None) => {
                 let new = self.name.parse().map_err(|why| format!("name: {why}."))?;
-                Ok(Source::Store { old, new })
+                Ok(RestoreSource::Store { old, new })
             }
             (None, Some(old), Some(_)) if is_service_bucket(&old) => {
                 Err("bucket: a name that begins with a dot belongs to a service.".to_owned())
             }
-            (None, Some(old), Some(account)) => Ok(Source::Bucket { account, old }),
+            (None, Some(old), Some(account)) => Ok(RestoreSource::Bucket { account, old }),
             _ => Err("Give either `store`, or `bucket` with `account`.".to_owned()),
         }
     }
@@ -170,7 +170,7 @@ impl Restores {
         Ok(view)
     }
 
-    async fn run(&self, order: &StartRestore, source: &Source) {
+    async fn run(&self, order: &StartRestore, source: &RestoreSource) {
         match Box::pin(self.restore(order, source)).await {
             Ok((at, left_out)) => {
                 tracing::info!(name = order.name, %at, "restored from a backup");
@@ -191,21 +191,23 @@ impl Restores {
     async fn restore(
         &self,
         order: &StartRestore,
-        source: &Source,
+        source: &RestoreSource,
     ) -> Result<(Time, Vec<String>), Problem> {
         let mut archive =
             Archive::read(&self.settings.place(&order.target), None)?.with_secret(&self.secret);
         if let Some(text) = &order.identity {
             archive = archive.with_identities(text)?;
         }
-        let at = Moment::latest(&archive, &order.target, order.until).await?;
-        let moment = Moment::open(&archive, at).await?;
+        let at = RestorePoint::latest(&archive, &order.target, order.until).await?;
+        let moment = RestorePoint::open(&archive, at).await?;
         let report = |text: &str| self.state.with(|(_, it)| it.progress = Some(text.to_owned()));
         self.clear().map_err(scratch_failed)?;
         let extract = &mut Extract::open(&moment, &self.folder, self.free_bytes_min, &report)?;
         let left_out = match source {
-            Source::Store { old, new } => store::restore(&self.objects, extract, old, new).await?,
-            Source::Bucket { account, old } => {
+            RestoreSource::Store { old, new } => {
+                store::restore(&self.objects, extract, old, new).await?
+            }
+            RestoreSource::Bucket { account, old } => {
                 bucket::restore(&self.objects, extract, account, old, order).await?
             }
         };

@@ -2,7 +2,7 @@
 
 use std::iter::from_fn;
 
-use backup::{Progress, SOURCE_UNKNOWN};
+use backup::{ProgressReporter, SOURCE_UNKNOWN};
 use blobs::ObjectClient;
 use entity::{Id, Key, Problem};
 use futures::{TryStreamExt, stream};
@@ -61,7 +61,7 @@ async fn copy(
     let sources: Vec<_> = old.siblings().map(|it| address::<Partitions>(&it)).collect();
     extract.load(&sources).await?;
     let total = count(sources.iter().flat_map(|it| extract.rows(it, &[])))?;
-    let progress = &Progress::new(extract.report, "restoring rows", total);
+    let progress = &ProgressReporter::new(extract.report, "restoring rows", total);
     let mut prepared = Vec::new();
     for (source, partition) in sources.iter().zip(new.siblings()) {
         let mut rows = extract.rows(source, &[]).peekable();

@@ -27,7 +27,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
 use crate::figures::{SECOND, Series, wanted};
-use crate::history::{History, Steps};
+use crate::history::{HistoryFile, Steps};
 use crate::monitor::{Monitor, encode, on_disk};
 use crate::received::{BUCKETS, Cardinality, METRICS_MAX, bucket_quantile};
 use crate::samples::Samples;
@@ -71,9 +71,11 @@ struct ReceivedMetricHistory {
 }
 
 impl Charts {
-    fn history(&self, MetricId { service, name, kind }: &MetricId) -> History<COLUMNS> {
+    fn history(&self, MetricId { service, name, kind }: &MetricId) -> HistoryFile<COLUMNS> {
         let kind = format!("{kind:?}").to_lowercase();
-        History(self.0.join([name.clone(), HEXLOWER.encode(service.as_bytes()), kind].join(".")))
+        HistoryFile(
+            self.0.join([name.clone(), HEXLOWER.encode(service.as_bytes()), kind].join(".")),
+        )
     }
 
     fn list(&self) -> io::Result<Vec<MetricId>> {

@@ -14,7 +14,7 @@ use gateway::metrics::as_float;
 use telemetry::LogFilter;
 
 use crate::alert::{Alert, AlertState, Observation};
-use crate::monitor::{Monitor, Peer, Report};
+use crate::monitor::{Monitor, MonitorPeer, Report};
 use crate::rule::{AlertRule, INSTANCE, Labels, LogCount, MetricQuery, Rows, UP};
 use crate::state::State;
 
@@ -26,7 +26,7 @@ const ALERTS_MAX: usize = 100;
 
 /// The values of the groups of a rule.
 #[derive(Debug, Default)]
-struct Values<'a> {
+struct GroupValues<'a> {
     groups: BTreeMap<Labels, f64>,
     /// Nodes without readings, whose alerts stay as they are.
     unknown: Vec<&'a String>,
@@ -48,7 +48,7 @@ pub(crate) async fn run(monitor: Arc<Monitor>) {
 
 async fn evaluate(monitor: &Monitor) {
     let (me, peers) = (monitor.client().router().peers().me(), monitor.exchange().await);
-    let is_rival = |peer: &Peer<Report>| {
+    let is_rival = |peer: &MonitorPeer<Report>| {
         let is_busy = peer.node != me && peer.answer.as_ref().is_some_and(|it| it.is_evaluating);
         let rank = peer.answer.as_ref().map(|it| (it.is_clock_wrong, peer.node));
         is_busy || (rank < Some((monitor.is_clock_wrong(), me)) && readings(peer).is_some())
@@ -61,7 +61,7 @@ async fn evaluate(monitor: &Monitor) {
         let logs = rule.logs.as_ref().filter(|_| !rule.is_disabled)?;
         // A node that has gone within the window may have further lines: only a count that they cannot change counts.
         let window = Duration::from_secs(logs.within_seconds.into());
-        let silence = |it: &Peer<Report>| monitor.client().node().silence(it.node);
+        let silence = |it: &MonitorPeer<Report>| monitor.client().node().silence(it.node);
         let mut gone = peers.iter().filter(|it| !is_up(it));
         let is_whole = gone.all(|it| silence(it).is_some_and(|it| it > window));
         Some(async move {
@@ -113,7 +113,12 @@ async fn count_logs(monitor: &Monitor, logs: &LogCount) -> f64 {
 }
 
 /// Steps all alerts by the reports of nodes and the counts of log rules, and deletes silences that have ended.
-fn advance(state: &mut State, peers: &[Peer<Report>], counts: &BTreeMap<String, f64>, now: Time) {
+fn advance(
+    state: &mut State,
+    peers: &[MonitorPeer<Report>],
+    counts: &BTreeMap<String, f64>,
+    now: Time,
+) {
     let before = state.clone();
     let mut rules = before.all_rules();
     rules.retain(|_, it| !it.is_disabled);
@@ -121,9 +126,10 @@ fn advance(state: &mut State, peers: &[Peer<Report>], counts: &BTreeMap<String, 
     for (name, rule) in &rules {
         let values = match &rule.metric {
             Some(query) if has_majority || query.name == MAJORITY => values(name, query, peers),
-            None if has_majority => counts
-                .get(*name)
-                .map(|it| Values { groups: [(Labels::new(), *it)].into(), ..Values::default() }),
+            None if has_majority => counts.get(*name).map(|it| GroupValues {
+                groups: [(Labels::new(), *it)].into(),
+                ..GroupValues::default()
+            }),
             Some(_) | None => None,
         };
         if let Some(values) = values {
@@ -138,21 +144,25 @@ fn advance(state: &mut State, peers: &[Peer<Report>], counts: &BTreeMap<String, 
     }
 }
 
-fn readings(peer: &Peer<Report>) -> Option<&BTreeMap<String, Rows>> {
+fn readings(peer: &MonitorPeer<Report>) -> Option<&BTreeMap<String, Rows>> {
     peer.answer.as_ref()?.readings.as_ref()
 }
 
-fn has_majority(peers: &[Peer<Report>]) -> bool {
+fn has_majority(peers: &[MonitorPeer<Report>]) -> bool {
     let counted = || peers.iter().filter(|it| !it.is_evacuated);
     counted().filter(|it| is_up(it)).count() * 2 > counted().count()
 }
 
-fn is_up(peer: &Peer<Report>) -> bool {
+fn is_up(peer: &MonitorPeer<Report>) -> bool {
     readings(peer).is_some()
 }
 
 /// The values of a rule on a metric; none if a node that is up, or that it names, has a part in all of them and has not given it.
-fn values<'a>(rule: &str, query: &MetricQuery, peers: &'a [Peer<Report>]) -> Option<Values<'a>> {
+fn values<'a>(
+    rule: &str,
+    query: &MetricQuery,
+    peers: &'a [MonitorPeer<Report>],
+) -> Option<GroupValues<'a>> {
     let (mut rows, mut unknown, mut absent) = (Vec::new(), Vec::new(), Vec::new());
     if query.is_received() {
         // Every node has all of it. The one that has run longest has missed least.
@@ -161,7 +171,7 @@ fn values<'a>(rule: &str, query: &MetricQuery, peers: &'a [Peer<Report>]) -> Opt
             .filter_map(|it| Some((it.answer.as_ref()?.uptime, readings(it)?.get(rule)?)));
         let read = read.max_by_key(|it| it.0)?.1;
         absent.extend(read.is_empty().then(Labels::new));
-        return Some(Values { groups: read.iter().cloned().collect(), unknown, absent });
+        return Some(GroupValues { groups: read.iter().cloned().collect(), unknown, absent });
     }
     for peer in peers {
         if query.name == UP {
@@ -181,11 +191,16 @@ fn values<'a>(rule: &str, query: &MetricQuery, peers: &'a [Peer<Report>]) -> Opt
     if rows.is_empty() && absent.is_empty() && !unknown.iter().any(|it| query.expects(it)) {
         absent.push(Labels::new());
     }
-    Some(Values { groups: query.combine(rows.into_iter()), unknown, absent })
+    Some(GroupValues { groups: query.combine(rows.into_iter()), unknown, absent })
 }
 
 /// Steps the alerts of a rule, and begins new ones.
-fn observe(state: &mut State, (name, rule): (&str, &AlertRule), values: &Values<'_>, now: Time) {
+fn observe(
+    state: &mut State,
+    (name, rule): (&str, &AlertRule),
+    values: &GroupValues<'_>,
+    now: Time,
+) {
     let known = state.alerts.iter().filter(|(_, it)| it.rule == name);
     let mut alerts: BTreeMap<_, _> = known.map(|(_, it)| (it.labels.clone(), it.clone())).collect();
     let active = alerts.values().filter(|it| it.state != AlertState::Resolved).count();
@@ -235,7 +250,7 @@ mod tests {
     /// Nodes by letters: `.` is well, `x` down, `e` evacuated and down, `f` has a full disk, `s` a
     /// stalled one, `m` sees no majority, `l` knows of a shard that it does not lead, and `d` has dead letters in
     /// very many shards.
-    fn peers(letters: &str) -> Vec<Peer<Report>> {
+    fn peers(letters: &str) -> Vec<MonitorPeer<Report>> {
         let peers = letters.chars().zip(1..).map(|(letter, number)| {
             let name = format!("n{number}");
             let row = |label: &str, of: &str, value| ([(label.into(), of.into())].into(), value);
@@ -255,7 +270,7 @@ mod tests {
             report.readings = Some(all);
             let answer = (!"xe".contains(letter)).then_some(report);
             let is_evacuated = letter == 'e';
-            Peer { node: NodeId(number), name, is_evacuated, answer }
+            MonitorPeer { node: NodeId(number), name, is_evacuated, answer }
         });
         peers.collect()
     }
@@ -361,7 +376,7 @@ mod tests {
                 observe(
                     &mut state,
                     ("A", rule),
-                    &Values { groups, ..Values::default() },
+                    &GroupValues { groups, ..GroupValues::default() },
                     Time(second),
                 );
                 state.alerts.get(&Alert::new("A", host("a")).key()).unwrap().state

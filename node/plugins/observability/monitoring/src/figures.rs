@@ -65,7 +65,7 @@ const _: () = assert!(FIGURES.len() <= COLUMNS);
 
 /// Computes the figures of consecutive scrapes.
 #[derive(Debug, Default)]
-pub(crate) struct Meter {
+pub(crate) struct FigureMeter {
     scraped_at: Option<Instant>,
     /// Requests of all routes within each upper bound of latency.
     buckets: Vec<f64>,
@@ -95,7 +95,7 @@ struct MetricHistory {
     nodes: BTreeMap<String, Option<Series>>,
 }
 
-impl Meter {
+impl FigureMeter {
     /// The value of each figure, from a scrape that the samples have just taken in.
     #[expect(clippy::cast_possible_truncation, reason = "a chart needs no more than 7 digits")]
     pub(crate) fn measure(&mut self, samples: &Samples, all: &[MetricFamily]) -> Vec<Option<f32>> {

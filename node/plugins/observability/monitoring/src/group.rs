@@ -15,7 +15,7 @@ use crate::state::State;
 const REPEAT_SECONDS: u32 = 4 * 3_600;
 
 /// A group of alerts, for a receiver.
-pub(crate) struct Notification {
+pub(crate) struct AlertNotification {
     pub(crate) name: String,
     pub(crate) receiver: AlertReceiver,
     /// The labels that make the group.
@@ -29,14 +29,14 @@ pub(crate) struct Notification {
 }
 
 /// An alert in a group.
-struct Member<'a> {
+struct GroupedAlert<'a> {
     alert: Cow<'a, Alert>,
     /// Whether it is routed to the receiver.
     is_routed: bool,
     is_silenced: bool,
 }
 
-impl Notification {
+impl AlertNotification {
     /// A notification of an alert that no rule has made.
     pub(crate) fn single(name: &str, receiver: &AlertReceiver, alert: Alert) -> Self {
         let (name, labels) = (name.to_owned(), receiver.group_of(&alert));
@@ -94,7 +94,7 @@ impl Notification {
 }
 
 /// The notifications that are due. Receivers that want no resolved alerts are taken off them.
-pub(crate) fn due(state: &mut State, now: Time) -> Vec<Notification> {
+pub(crate) fn due(state: &mut State, now: Time) -> Vec<AlertNotification> {
     let (receivers, silences) = (state.receivers.clone(), state.silencer(now));
     for (name, _) in receivers.iter().filter(|it| it.1.send_resolved == Some(false)) {
         state.forget_notified(name, |it| it.state == AlertState::Resolved, now);
@@ -124,7 +124,7 @@ pub(crate) fn due(state: &mut State, now: Time) -> Vec<Notification> {
             };
             for alert in alert.former(name).into_iter().map(Cow::Owned).chain([own]) {
                 let group = groups.entry((*name, receiver.group_of(&alert))).or_default();
-                group.push(Member { alert, is_routed, is_silenced });
+                group.push(GroupedAlert { alert, is_routed, is_silenced });
             }
         }
     }
@@ -163,15 +163,15 @@ fn next(
     name: &str,
     receiver: &AlertReceiver,
     labels: Labels,
-    members: &[Member<'_>],
-) -> Option<(Time, Notification)> {
+    members: &[GroupedAlert<'_>],
+) -> Option<(Time, AlertNotification)> {
     let seconds = |it: Option<u32>| Duration::from_secs(it.unwrap_or(0).into());
     let repeat = seconds(receiver.repeat_seconds.or(Some(REPEAT_SECONDS)));
     let is_open = members.iter().any(|it| it.alert.notified.contains(name));
     let sent = members.iter().filter_map(|it| it.alert.notified_at.get(name).copied());
     let previous_at = sent.max().filter(|_| is_open);
     let (mut alerts, mut silenced, mut causes) = (Vec::new(), Vec::new(), Vec::new());
-    for Member { alert, is_routed, is_silenced } in members {
+    for GroupedAlert { alert, is_routed, is_silenced } in members {
         let (is_known, is_wanted) = (alert.notified.contains(name), *is_routed && !*is_silenced);
         let changed_at = alert.changed_at.unwrap_or(alert.active_at);
         let cause = match (alert.state, alert.notified_at.get(name).filter(|_| is_known)) {
@@ -204,7 +204,7 @@ fn next(
         }
     };
     let (name, receiver) = (name.to_owned(), receiver.clone());
-    Some((at, Notification { name, receiver, labels, alerts, silenced, previous_at }))
+    Some((at, AlertNotification { name, receiver, labels, alerts, silenced, previous_at }))
 }
 
 #[cfg(test)]

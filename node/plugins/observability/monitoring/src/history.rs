@@ -18,7 +18,7 @@ const RINGS: [(u64, u64); 3] = [(30, 740), (300, 590), (3_600, 730)];
 
 /// The file, with `N` columns.
 #[derive(Debug)]
-pub(crate) struct History<const N: usize = COLUMNS>(pub(crate) PathBuf);
+pub(crate) struct HistoryFile<const N: usize = COLUMNS>(pub(crate) PathBuf);
 
 /// Consecutive steps of one ring.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -44,7 +44,7 @@ impl Steps {
     }
 }
 
-impl<const N: usize> History<N> {
+impl<const N: usize> HistoryFile<N> {
     /// Adds a sample of each column that has one, at a second since 1970.
     pub(crate) fn add(&self, now: u64, values: &[Option<f32>]) -> io::Result<()> {
         let file = self.open()?;
@@ -114,8 +114,8 @@ mod tests {
     const DAY: u64 = 24 * HOUR;
     const NOW: u64 = 20_000 * DAY;
 
-    fn history(name: &str) -> History {
-        History(std::env::temp_dir().join(format!("roost-{name}-{}", std::process::id())))
+    fn history(name: &str) -> HistoryFile {
+        HistoryFile(std::env::temp_dir().join(format!("roost-{name}-{}", std::process::id())))
     }
 
     #[test]

@@ -21,10 +21,10 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::charts::Charts;
-use crate::figures::{Meter, SECOND};
-use crate::history::History;
+use crate::figures::{FigureMeter, SECOND};
+use crate::history::HistoryFile;
 use crate::notifier::Notifier;
-use crate::received::Received;
+use crate::received::ReceivedMetrics;
 use crate::rule::Rows;
 use crate::samples::Samples;
 use crate::state::State;
@@ -59,9 +59,9 @@ pub(crate) struct Monitor {
     opened_at: Instant,
     samples: Shared<Samples>,
     /// The metrics of other programs, and their samples.
-    pub(crate) received: Shared<(Received, Samples)>,
+    pub(crate) received: Shared<(ReceivedMetrics, Samples)>,
     pub(crate) charts: Arc<Mutex<Charts>>,
-    history: Arc<Mutex<History>>,
+    history: Arc<Mutex<HistoryFile>>,
     file: Arc<Mutex<StateFile>>,
     pub(crate) state: Shared<State>,
     pub(crate) notifier: Notifier,
@@ -74,7 +74,7 @@ pub(crate) struct Monitor {
 
 /// A node of the cluster, this one included, and its answer.
 #[derive(Debug)]
-pub(crate) struct Peer<T> {
+pub(crate) struct MonitorPeer<T> {
     pub(crate) node: NodeId,
     pub(crate) name: String,
     /// Whether its drain is complete. It does not count towards a majority.
@@ -107,9 +107,12 @@ impl Monitor {
             interval,
             opened_at: Instant::now(),
             samples: Shared::default(),
-            received: Shared::new((Received::new(node.gateway.client.now()), Samples::default())),
+            received: Shared::new((
+                ReceivedMetrics::new(node.gateway.client.now()),
+                Samples::default(),
+            )),
             charts: Arc::new(Mutex::new(Charts(node.config.data.join("telemetry/metrics")))),
-            history: Arc::new(Mutex::new(History(node.config.data.join("metrics.history")))),
+            history: Arc::new(Mutex::new(HistoryFile(node.config.data.join("metrics.history")))),
             state: Shared::new(file.stored.clone()),
             file: Arc::new(Mutex::new(file)),
             notifier: Notifier::open(node),
@@ -125,7 +128,7 @@ impl Monitor {
 
     /// Samples the metrics of this node, for ever.
     pub(crate) async fn sample(self: Arc<Self>) {
-        let (mut meter, mut was_failing) = (Meter::default(), false);
+        let (mut meter, mut was_failing) = (FigureMeter::default(), false);
         loop {
             sleep(self.interval).await;
             let families = operator::metrics(&self.gateway).await;
@@ -216,7 +219,7 @@ impl Monitor {
     }
 
     /// Gives the state of this node to all nodes that answer, and takes in theirs.
-    pub(crate) async fn exchange(&self) -> Vec<Peer<Report>> {
+    pub(crate) async fn exchange(&self) -> Vec<MonitorPeer<Report>> {
         let state = self.state.with(|it| it.clone());
         let mut peers = self.ask_all::<Report>(EXCHANGE, &state).await;
         for newer in peers.iter_mut().filter_map(|it| it.answer.as_mut()?.state.take()) {
@@ -249,14 +252,14 @@ impl Monitor {
         &self,
         service: &str,
         question: &impl Serialize,
-    ) -> Vec<Peer<T>> {
+    ) -> Vec<MonitorPeer<T>> {
         let (roster, body) = (self.client().router().roster(), &Bytes::from(encode(question)));
         let rpc = self.client().node().rpc();
         let mut answers = rpc.ask_all(service, |_| body.clone(), ANSWER_TIMEOUT).await;
         let peers = roster.nodes.iter().map(|(&node, record)| {
             let answer = answers.remove(&node).and_then(|it| serde_json::from_slice(&it?).ok());
             let is_evacuated = roster.is_evacuated(node);
-            Peer { node, name: record.name.clone(), is_evacuated, answer }
+            MonitorPeer { node, name: record.name.clone(), is_evacuated, answer }
         });
         peers.collect()
     }

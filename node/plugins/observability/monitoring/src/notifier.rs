@@ -20,8 +20,8 @@ use tokio::time::timeout;
 use url::{Position, Url};
 
 use crate::alert::Alert;
-use crate::group::{self, Notification};
-use crate::payload::Payload;
+use crate::group::{self, AlertNotification};
+use crate::payload::AlertPayload;
 use crate::receiver::{AlertFormat, AlertReceiver};
 use crate::state::{State, Table};
 
@@ -71,7 +71,7 @@ impl Notifier {
         for (name, receiver) in receivers.iter() {
             if receiver.heartbeat_seconds.is_some() && !last.contains_key(name) {
                 let alert = Alert::firing("Watchdog", "The cluster evaluates its rules.", now);
-                due.push(Notification::single(name, receiver, alert));
+                due.push(AlertNotification::single(name, receiver, alert));
             }
         }
         for (sent, _) in self.send_all(due, now).await.into_iter().filter(|it| it.1) {
@@ -81,7 +81,11 @@ impl Notifier {
     }
 
     /// Yields each with whether it needs no further attempt.
-    async fn send_all(&self, due: Vec<Notification>, now: Time) -> Vec<(Notification, bool)> {
+    async fn send_all(
+        &self,
+        due: Vec<AlertNotification>,
+        now: Time,
+    ) -> Vec<(AlertNotification, bool)> {
         let results = join_all(due.iter().map(|it| self.send(it, now))).await;
         let done = due.into_iter().zip(results).map(|(it, result)| {
             let Err(why) = result else { return (it, true) };
@@ -98,15 +102,16 @@ impl Notifier {
     }
 
     /// Sends one notification. Each attempt has the same id, on whichever node.
-    pub(crate) async fn send(&self, group: &Notification, now: Time) -> Result<(), NotSent> {
-        let Notification { name, receiver, alerts, previous_at, .. } = group;
+    pub(crate) async fn send(&self, group: &AlertNotification, now: Time) -> Result<(), NotSent> {
+        let AlertNotification { name, receiver, alerts, previous_at, .. } = group;
         if receiver.is_locked() {
             return Err(later("the receiver is sealed under another key; set it again"));
         }
         let alerts: Vec<_> =
             alerts.iter().map(|it| (it.key(), it.active_at, it.status(), it.severity)).collect();
         let id = short_name(&json!([self.cluster, name, alerts, previous_at]).to_string());
-        let payload = Payload { group, cluster: &self.cluster, site: self.senders.public_url() };
+        let payload =
+            AlertPayload { group, cluster: &self.cluster, site: self.senders.public_url() };
         if let Some(address) = &receiver.address {
             let message = payload.message(address, now);
             let sent = timeout(SEND_TIMEOUT, self.senders.send(address, &message, &id)).await;

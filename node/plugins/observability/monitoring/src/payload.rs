@@ -9,7 +9,7 @@ use senders::{Address, Message, Urgency};
 use serde_json::{Value, json};
 
 use crate::alert::{Alert, AlertState};
-use crate::group::Notification;
+use crate::group::AlertNotification;
 use crate::rule::Labels;
 
 /// How long a push service keeps a notification for a device that is off.
@@ -19,13 +19,13 @@ const PUSH_TTL: Duration = Duration::from_hours(24);
 const PAGE: &str = "/console/alerts";
 
 /// A notification, with the name and the public URL of its cluster.
-pub(crate) struct Payload<'a> {
-    pub(crate) group: &'a Notification,
+pub(crate) struct AlertPayload<'a> {
+    pub(crate) group: &'a AlertNotification,
     pub(crate) cluster: &'a str,
     pub(crate) site: &'a str,
 }
 
-impl Payload<'_> {
+impl AlertPayload<'_> {
     /// Version 4 of the body of Alertmanager's webhook.
     pub(crate) fn webhook(&self) -> Value {
         let annotations = |it: &Alert| {

@@ -40,25 +40,25 @@ const REPEATS_MAX: usize = 16;
 
 /// All streams of data points.
 #[derive(Debug)]
-pub(crate) struct Received {
+pub(crate) struct ReceivedMetrics {
     opened_at: Time,
-    metrics: BTreeMap<MetricId, Metric>,
+    metrics: BTreeMap<MetricId, ReceivedMetricStreams>,
     series_count: usize,
     /// By resource: since when it sends without a break, and when it last did.
     sources: BTreeMap<u64, (Time, Time)>,
 }
 
 #[derive(Debug, Default)]
-struct Metric {
+struct ReceivedMetricStreams {
     /// By their hash and, if they are cumulative, their start: processes may have equal resources.
-    streams: BTreeMap<(u64, Time), Stream>,
+    streams: BTreeMap<(u64, Time), MetricStream>,
     series_count: usize,
     /// Until when a rejection for lack of room counts as recent.
     limited_until: Time,
 }
 
 #[derive(Debug, Default)]
-struct Stream {
+struct MetricStream {
     labels: Labels,
     expires_at: Time,
     /// Of its latest points.
@@ -81,7 +81,7 @@ pub(crate) struct Cardinality {
     is_limited: bool,
 }
 
-impl Received {
+impl ReceivedMetrics {
     pub(crate) fn new(opened_at: Time) -> Self {
         Self { opened_at, metrics: BTreeMap::new(), series_count: 0, sources: BTreeMap::new() }
     }
@@ -130,7 +130,7 @@ impl Received {
             labels.insert(STREAM.to_owned(), format!("{:x}.{:x}", key.0, key.1.0));
             let baseline = parts.iter().filter(|_| !is_fresh);
             let series = baseline.map(|(part, it)| (part.clone(), (*it, 0.0))).collect();
-            Stream { labels, series, ..Stream::default() }
+            MetricStream { labels, series, ..MetricStream::default() }
         });
         stream.expires_at = now + if is_level { GAUGE_TTL } else { SUM_TTL };
         stream.advance(point, parts);
@@ -181,7 +181,7 @@ impl Received {
     }
 }
 
-impl Stream {
+impl MetricStream {
     fn advance(&mut self, point: &Point, parts: BTreeMap<Part, f64>) {
         let is_outdated = !point.is_delta && self.times.back().is_some_and(|it| *it > point.time);
         if is_outdated || self.times.contains(&point.time) {
@@ -256,7 +256,7 @@ mod tests {
         Point { metric, start: at(start), time: at(time), value: value.into(), ..Point::default() }
     }
 
-    fn total(received: &Received) -> String {
+    fn total(received: &ReceivedMetrics) -> String {
         received.series().map(|it| it.2).sum::<f64>().to_string()
     }
 
@@ -274,7 +274,7 @@ mod tests {
             ("gauge", Gauge, false, [(0, 20, 8), (1, 40, 2), (2, 30, 5)], "2"),
         ];
         for (name, kind, is_delta, points, expected) in cases {
-            let mut received = Received::new(at(10));
+            let mut received = ReceivedMetrics::new(at(10));
             received.add(points.map(|it| Point { is_delta, ..point(kind, it) }).into(), at(40));
             assert_eq!(total(&received), expected, "{name}");
         }
@@ -282,7 +282,7 @@ mod tests {
 
     #[test]
     fn unbounded_labels_spare_known_series_and_other_metrics() {
-        let mut received = Received::new(at(0));
+        let mut received = ReceivedMetrics::new(at(0));
         let gauge = |stream| Point { stream, ..point(MetricKind::Gauge, (0, 1, 1)) };
         assert_eq!(received.add((0..4_100).map(gauge).collect(), at(1)).count, 100);
         let others = [MetricKind::Gauge, MetricKind::Counter].map(|it| point(it, (0, 2, 5)));

@@ -17,7 +17,7 @@ use serde_json::json;
 
 use crate::alert::Alert;
 use crate::catalog;
-use crate::group::Notification;
+use crate::group::AlertNotification;
 use crate::monitor::Monitor;
 use crate::receiver::AlertReceiver;
 use crate::rule::{AlertRule, BUILT_IN, is_name};
@@ -32,7 +32,7 @@ const FULL: ProblemClass = ProblemClass { status: 409, code: "alerting_limit" };
 const NOT_SENT: ProblemClass = ProblemClass { status: 502, code: "alert_not_sent" };
 
 /// What operators set under a name.
-trait Entry: DeserializeOwned + JsonSchema + PartialEq + Send + 'static {
+trait NamedAlertConfig: DeserializeOwned + JsonSchema + PartialEq + Send + 'static {
     fn table(state: &mut State) -> &mut Table<Self>;
 
     /// The entry as it is stored, or a sentence that says what is wrong with it.
@@ -209,7 +209,7 @@ fn list<T: JsonSchema + Serialize + 'static, F: Future<Output = Vec<T>> + Send +
 }
 
 /// Adds `PUT` and `DELETE`, each with its name and summary.
-fn changes<T: Entry>(
+fn changes<T: NamedAlertConfig>(
     node: &mut Mount<'_>,
     monitor: &Arc<Monitor>,
     path: &'static str,
@@ -226,7 +226,7 @@ fn changes<T: Entry>(
     });
 }
 
-async fn change<T: Entry>(
+async fn change<T: NamedAlertConfig>(
     monitor: Arc<Monitor>,
     name: String,
     entry: Option<T>,
@@ -273,12 +273,12 @@ async fn send_test(monitor: Arc<Monitor>, name: String) -> Result<AlertSent, Pro
     let receiver = receiver.ok_or_else(|| NOT_FOUND.because("There is no such receiver."))?;
     let now = monitor.client().now();
     let alert = Alert::firing("Test", "An operator has asked for this test.", now);
-    let notification = Notification::single(&name, &receiver, alert);
+    let notification = AlertNotification::single(&name, &receiver, alert);
     let sent = monitor.notifier.send(&notification, now).await;
     sent.map(|()| AlertSent {}).map_err(|why| NOT_SENT.because(format!("Not sent: {why}.")))
 }
 
-impl Entry for AlertRule {
+impl NamedAlertConfig for AlertRule {
     fn table(state: &mut State) -> &mut Table<Self> {
         &mut state.rules
     }
@@ -293,7 +293,7 @@ impl Entry for AlertRule {
     }
 }
 
-impl Entry for AlertSilence {
+impl NamedAlertConfig for AlertSilence {
     fn table(state: &mut State) -> &mut Table<Self> {
         &mut state.silences
     }
@@ -303,7 +303,7 @@ impl Entry for AlertSilence {
     }
 }
 
-impl Entry for AlertReceiver {
+impl NamedAlertConfig for AlertReceiver {
     fn table(state: &mut State) -> &mut Table<Self> {
         &mut state.receivers
     }

@@ -17,7 +17,7 @@ use outbound::{WebClient, retry_after};
 use tokio::time::sleep;
 
 use crate::otlp::{Batch, Signal};
-use crate::recorder::Recorder;
+use crate::recorder::TelemetryRecorder;
 
 /// Pause when all is exported, and after the first failure.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -42,12 +42,12 @@ const CURSOR_FILE: &str = "exported";
 
 /// Where records are exported.
 #[derive(Clone, Debug)]
-pub(crate) struct Receiver {
+pub(crate) struct ExportTarget {
     url: String,
     headers: HeaderMap,
 }
 
-impl Receiver {
+impl ExportTarget {
     /// None without a URL.
     pub(crate) fn new(
         url: &str,
@@ -93,9 +93,9 @@ impl Receiver {
 
 /// The export of one signal.
 struct Exporter {
-    recorder: Arc<Recorder>,
+    recorder: Arc<TelemetryRecorder>,
     signal: Signal,
-    receiver: Receiver,
+    receiver: ExportTarget,
     web: WebClient,
     /// Only the first failure in a row is logged: each line would be exported, and fail in turn.
     is_failing: bool,
@@ -105,7 +105,7 @@ impl Exporter {
     /// Exports some records from an ordinal on, and yields the ordinal after them.
     async fn export(&mut self, from: u64) -> io::Result<u64> {
         let signal = self.signal;
-        let read = move |it: &Recorder| it.store(signal).read(from, REQUEST_BYTES);
+        let read = move |it: &TelemetryRecorder| it.store(signal).read(from, REQUEST_BYTES);
         let (batch, total, end) = self.recorder.blocking(read).await?;
         let mut parts = vec![(Bytes::from(batch), total)];
         while let Some((part, count)) = parts.pop().filter(|it| it.1 > 0) {
@@ -126,7 +126,7 @@ impl Exporter {
                     continue;
                 }
             }
-            let halve = move |_: &Recorder| {
+            let halve = move |_: &TelemetryRecorder| {
                 let whole = Batch::decode_stored(signal, &part).map_err(io::Error::other)?;
                 let halves = [count / 2..count, 0..count / 2];
                 io::Result::Ok(
@@ -145,7 +145,7 @@ impl Exporter {
 
     /// Sends a batch until the response is final.
     async fn deliver(&mut self, batch: Bytes) -> io::Result<Response<Bytes>> {
-        let compress = move |_: &Recorder| {
+        let compress = move |_: &TelemetryRecorder| {
             let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
             gzip.write_all(&batch)?;
             gzip.finish()
@@ -186,9 +186,9 @@ fn is_retried(status: u16) -> bool {
 
 /// Exports one signal until the node ends.
 pub(crate) async fn run(
-    recorder: Arc<Recorder>,
+    recorder: Arc<TelemetryRecorder>,
     signal: Signal,
-    receiver: Receiver,
+    receiver: ExportTarget,
     web: WebClient,
 ) {
     let path = recorder.store(signal).folder().join(CURSOR_FILE);

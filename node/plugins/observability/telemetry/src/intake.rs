@@ -30,8 +30,8 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout_at;
 
 use crate::metrics::replicate;
-use crate::otlp::{Accepted, Batch, DecodeError, Encoding, Points, Signal};
-use crate::recorder::Recorder;
+use crate::otlp::{AcceptedPoints, Batch, DecodeError, Encoding, SanitizedBatch, Signal};
+use crate::recorder::TelemetryRecorder;
 
 /// Longest batch in bytes, before and after decompression. A collector takes 20 MiB over HTTP and 4 over gRPC.
 const BATCH_BYTES_MAX: usize = 16 << 20;
@@ -48,39 +48,42 @@ const PROTOBUF: &str = "application/x-protobuf";
 const JSON: &str = "application/json";
 const GRPC: &str = "application/grpc";
 
-const GRPC_PATHS: [(&str, Content); 3] = [
+const GRPC_PATHS: [(&str, IntakeContent); 3] = [
     (
         "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
-        Content::Records(Signal::Traces),
+        IntakeContent::Records(Signal::Traces),
     ),
-    ("/opentelemetry.proto.collector.logs.v1.LogsService/Export", Content::Records(Signal::Logs)),
-    ("/opentelemetry.proto.collector.metrics.v1.MetricsService/Export", Content::Metrics),
+    (
+        "/opentelemetry.proto.collector.logs.v1.LogsService/Export",
+        IntakeContent::Records(Signal::Logs),
+    ),
+    ("/opentelemetry.proto.collector.metrics.v1.MetricsService/Export", IntakeContent::Metrics),
 ];
 
 /// What a batch holds.
 #[derive(Clone, Copy)]
-enum Content {
+enum IntakeContent {
     Records(Signal),
     Metrics,
 }
 
-struct Intake {
-    recorder: Arc<Recorder>,
+struct OtlpIntake {
+    recorder: Arc<TelemetryRecorder>,
     batches: Semaphore,
     decoding: Arc<Semaphore>,
 }
 
 /// A batch as it has come.
-struct Payload {
-    signal: Content,
+struct OtlpPayload {
+    signal: IntakeContent,
     encoding: Encoding,
     is_gzip: bool,
     bytes: Bytes,
 }
 
-pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>) {
+pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<TelemetryRecorder>) {
     let (batches, decoding) = (Semaphore::new(BATCHES_MAX), Arc::new(Semaphore::new(DECODING_MAX)));
-    let intake = Arc::new(Intake { recorder, batches, decoding });
+    let intake = Arc::new(OtlpIntake { recorder, batches, decoding });
     let problems = [
         BODY_INCOMPLETE,
         BODY_TOO_LARGE,
@@ -111,15 +114,15 @@ pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>) {
 }
 
 async fn http(
-    intake: Arc<Intake>,
+    intake: Arc<OtlpIntake>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
     let headers = &request.head.headers;
     let signal = match request.head.uri.path().split('/').nth(2) {
-        Some("logs") => Content::Records(Signal::Logs),
-        Some("metrics") => Content::Metrics,
-        _ => Content::Records(Signal::Traces),
+        Some("logs") => IntakeContent::Records(Signal::Logs),
+        Some("metrics") => IntakeContent::Metrics,
+        _ => IntakeContent::Records(Signal::Traces),
     };
     let media_type = text(headers, CONTENT_TYPE.as_str()).split(';').next().unwrap_or_default();
     let is_json = media_type.trim().eq_ignore_ascii_case(JSON);
@@ -129,7 +132,7 @@ async fn http(
         if !media_type.trim().eq_ignore_ascii_case(content_type) {
             return Err(UNSUPPORTED_MEDIA_TYPE.because(format!("Send {PROTOBUF} or {JSON}.")));
         }
-        Ok(Payload {
+        Ok(OtlpPayload {
             signal,
             encoding,
             is_gzip: is_gzip(headers, CONTENT_ENCODING.as_str())?,
@@ -143,13 +146,13 @@ async fn http(
     Ok((Extension(Untraced), response).into_response())
 }
 
-fn grpc_signal(head: &Parts) -> Option<Content> {
+fn grpc_signal(head: &Parts) -> Option<IntakeContent> {
     let (_, signal) = GRPC_PATHS.iter().find(|it| it.0 == head.uri.path())?;
     text(&head.headers, CONTENT_TYPE.as_str()).starts_with(GRPC).then_some(*signal)
 }
 
 async fn grpc(
-    intake: Arc<Intake>,
+    intake: Arc<OtlpIntake>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -163,7 +166,7 @@ async fn grpc(
         let (head, _) =
             message.ok_or_else(|| MALFORMED_PROTOBUF.because("Send one gRPC message."))?;
         let is_gzip = head[0] == 1 && is_gzip(&request.head.headers, "grpc-encoding")?;
-        Ok(Payload { signal, encoding: Encoding::Protobuf, is_gzip, bytes: body.slice(5..) })
+        Ok(OtlpPayload { signal, encoding: Encoding::Protobuf, is_gzip, bytes: body.slice(5..) })
     };
     let mut status = HeaderMap::new();
     let head =
@@ -205,13 +208,13 @@ fn is_gzip(headers: &HeaderMap, name: &str) -> Result<bool, Problem> {
     }
 }
 
-impl Intake {
+impl OtlpIntake {
     /// Admits a request and stores its batch. Yields the body of the response.
     async fn take(
         &self,
         request: &AdapterRequest,
         body: Body,
-        unpack: impl FnOnce(Bytes) -> Result<Payload, Problem>,
+        unpack: impl FnOnce(Bytes) -> Result<OtlpPayload, Problem>,
     ) -> Result<Vec<u8>, Problem> {
         let headers = &request.head.headers;
         // Routes for operators hide behind 404, which the user of an SDK would take for a wrong URL.
@@ -228,28 +231,32 @@ impl Intake {
         let turn = timeout_at(request.arrival.deadline, Arc::clone(&self.decoding).acquire_owned());
         let turn = turn.await.map_err(|_late| busy())?;
         let encoding = payload.encoding;
-        let Content::Records(signal) = payload.signal else {
-            let decode = move |it: &Recorder| {
-                (payload.decode(|bytes| Points::decode(encoding, bytes, it.client.now())), turn)
+        let IntakeContent::Records(signal) = payload.signal else {
+            let decode = move |it: &TelemetryRecorder| {
+                (
+                    payload
+                        .decode(|bytes| AcceptedPoints::decode(encoding, bytes, it.client.now())),
+                    turn,
+                )
             };
             let (points, turn) = self.recorder.blocking(decode).await;
             drop(turn);
             return replicate(&self.recorder, points?, encoding).await;
         };
-        let store = move |recorder: &Recorder| {
+        let store = move |recorder: &TelemetryRecorder| {
             // Held here, since the work goes on when its client has gone.
             let _turn = turn;
             let batch = payload.decode(|bytes| Batch::decode(signal, encoding, bytes))?;
             let accepted = recorder.write(signal, batch).map_err(|error| {
                 OVERLOADED.because(format!("The batch was not stored: {error}. Try again later."))
             })?;
-            Ok(signal.response(encoding, accepted.rejected, Accepted::WHY_REJECTED))
+            Ok(signal.response(encoding, accepted.rejected, SanitizedBatch::WHY_REJECTED))
         };
         self.recorder.blocking(store).await
     }
 }
 
-impl Payload {
+impl OtlpPayload {
     fn decode<T>(self, parse: impl FnOnce(&[u8]) -> Result<T, DecodeError>) -> Result<T, Problem> {
         let mut inflated = Vec::new();
         if self.is_gzip {

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::otlp::{Attributes, Level, Record, Signal};
 use crate::query::{Filter, Wanted};
-use crate::routes::{Parameters, json, trace_id};
+use crate::routes::{TelemetryQueryParams, json, trace_id};
 use crate::search::{Gaps, Telemetry};
 use crate::{jaeger_v3, service_map};
 
@@ -55,7 +55,7 @@ async fn serve(
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
-    let parameters = Parameters::of(&request, &["tag", "traceID"]).await?;
+    let parameters = TelemetryQueryParams::of(&request, &["tag", "traceID"]).await?;
     let path: Vec<_> = request.head.uri.path().trim_end_matches('/').split('/').skip(5).collect();
     let named = |it: String| json!({ "name": it, "spanKind": "" });
     let (data, gaps): (Vec<Value>, _) = match path[..] {
@@ -136,7 +136,7 @@ async fn names(
 
 async fn search(
     telemetry: &Telemetry,
-    parameters: &Parameters,
+    parameters: &TelemetryQueryParams,
     [since, until]: [Option<Time>; 2],
 ) -> Result<Traces, Problem> {
     let named = parameters.read_all("traceID", "a trace id", trace_id)?;
@@ -194,7 +194,7 @@ fn micros(text: &str) -> Option<u64> {
 
 async fn dependencies(
     telemetry: &Telemetry,
-    parameters: &Parameters,
+    parameters: &TelemetryQueryParams,
 ) -> Result<(Vec<Value>, Gaps), Problem> {
     let micros = |name| {
         parameters.read(name, "milliseconds", |it| it.parse::<u64>().ok()?.checked_mul(1_000))

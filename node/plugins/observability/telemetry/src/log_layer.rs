@@ -41,10 +41,14 @@ impl<S: Subscriber> Layer<S> for LogLayer {
             return;
         }
         let fields = vec![("target", Attribute::Text(target.to_owned()))];
-        let mut line =
-            Fields(LogLine { time: boot::world::now(), level, fields, ..LogLine::default() });
+        let mut line = LogFieldVisitor(LogLine {
+            time: boot::world::now(),
+            level,
+            fields,
+            ..LogLine::default()
+        });
         event.record(&mut line);
-        let Fields(mut line) = line;
+        let LogFieldVisitor(mut line) = line;
         // The line of a request has its path, which may hold a token: only the route is stored.
         if target == "gateway::middleware" && event.fields().any(|it| it.name() == "route") {
             line.message.truncate(line.message.find(' ').unwrap_or(0));
@@ -58,9 +62,9 @@ impl<S: Subscriber> Layer<S> for LogLayer {
     }
 }
 
-struct Fields(LogLine);
+struct LogFieldVisitor(LogLine);
 
-impl Visit for Fields {
+impl Visit for LogFieldVisitor {
     fn record_u64(&mut self, field: &Field, value: u64) {
         self.0.fields.push((field.name(), Attribute::Number(value)));
     }

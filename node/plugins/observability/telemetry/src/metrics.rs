@@ -9,8 +9,8 @@ use futures::future::join_all;
 use gateway::problem::OVERLOADED;
 use serde::{Deserialize, Serialize};
 
-use crate::otlp::{Encoding, Points};
-use crate::recorder::Recorder;
+use crate::otlp::{AcceptedPoints, Encoding};
+use crate::recorder::TelemetryRecorder;
 
 /// The [service](runtime::rpc) that takes a list of [`crate::otlp::Point`] and answers with an [`Overflow`], both in JSON.
 pub const METRICS: &str = "telemetry.metrics";
@@ -32,8 +32,8 @@ pub struct Overflow {
 
 /// Hands points to all nodes, and yields the body of the response.
 pub(crate) async fn replicate(
-    recorder: &Recorder,
-    batch: Points,
+    recorder: &TelemetryRecorder,
+    batch: AcceptedPoints,
     encoding: Encoding,
 ) -> Result<Vec<u8>, Problem> {
     let (rpc, mut calls) = (recorder.client.node().rpc(), Vec::new());
@@ -41,7 +41,7 @@ pub(crate) async fn replicate(
         let body = Bytes::from(serde_json::to_vec(points).expect("plain data"));
         calls.push(rpc.ask_all(METRICS, move |_| body.clone(), CALL_TIMEOUT));
     }
-    let (mut dropped, mut why) = (0, Points::WHY_REJECTED.to_owned());
+    let (mut dropped, mut why) = (0, AcceptedPoints::WHY_REJECTED.to_owned());
     for answers in join_all(calls).await {
         let answers =
             answers.into_values().filter_map(|it| serde_json::from_slice::<Overflow>(&it?).ok());
@@ -58,5 +58,5 @@ pub(crate) async fn replicate(
     }
     recorder.count_dropped("metrics", "invalid", batch.rejected);
     recorder.count_dropped("metrics", "cardinality", dropped);
-    Ok(Points::response(encoding, batch.rejected + dropped, &why))
+    Ok(AcceptedPoints::response(encoding, batch.rejected + dropped, &why))
 }

@@ -10,11 +10,11 @@ use outbound::Egress;
 use runtime::tracer::Sampling;
 use serde::Deserialize;
 
-use crate::export::{self, Receiver};
+use crate::export::{self, ExportTarget};
 use crate::otlp::Signal;
-use crate::recorder::{FOLDER, Recorder};
+use crate::recorder::{FOLDER, TelemetryRecorder};
 use crate::search::Telemetry;
-use crate::store::Retention;
+use crate::store::TelemetryRetention;
 use crate::{intake, jaeger, routes};
 
 const SECTION: Section = Section::table("telemetry");
@@ -23,7 +23,7 @@ const SECTION: Section = Section::table("telemetry");
 #[derive(Debug)]
 pub struct TelemetryPart {
     settings: Settings,
-    receiver: Option<Receiver>,
+    receiver: Option<ExportTarget>,
 }
 
 /// The section; `config/roost.toml` explains it.
@@ -76,7 +76,7 @@ impl Part for TelemetryPart {
             let why = "ingest_token: remove it, and send a key from `roost keys create NAME --scope ingest`";
             return Err(SECTION.refuse(why));
         }
-        let receiver = Receiver::new(&it.export_url, &it.export_headers);
+        let receiver = ExportTarget::new(&it.export_url, &it.export_headers);
         Ok(Self { receiver: receiver.map_err(|why| SECTION.refuse(why))?, settings: it })
     }
 
@@ -86,7 +86,8 @@ impl Part for TelemetryPart {
         let bytes = (u64::from(it.disk_mib) << 20) / 2;
         let age = Duration::from_hours(24) * it.retention_days;
         let folder = node.config.data.join(FOLDER);
-        let recorder = Recorder::open(&node.gateway, node.config, Retention { bytes, age });
+        let recorder =
+            TelemetryRecorder::open(&node.gateway, node.config, TelemetryRetention { bytes, age });
         let recorder =
             recorder.map_err(|error| OpenError::Io(folder.display().to_string(), error))?;
         let telemetry = Telemetry(Arc::new(recorder));

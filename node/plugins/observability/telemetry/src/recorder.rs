@@ -16,8 +16,8 @@ use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::sleep;
 
 use crate::log_layer;
-use crate::otlp::{Accepted, Batch, Level, Signal};
-use crate::store::{Retention, Store};
+use crate::otlp::{Batch, Level, SanitizedBatch, Signal};
+use crate::store::{TelemetryRetention, TelemetryStore};
 
 /// The service of roost's own records.
 pub(crate) const SERVICE: &str = "roost";
@@ -34,12 +34,12 @@ const BATCH_RECORDS_MAX: usize = 2_048;
 /// Most segments that are indexed between two flushes.
 const INDEXED_MAX: usize = 16;
 
-pub(crate) struct Recorder {
+pub(crate) struct TelemetryRecorder {
     pub(crate) client: Client,
     /// The name of the node until it knows the roster.
     configured_name: String,
-    traces: Store,
-    logs: Store,
+    traces: TelemetryStore,
+    logs: TelemetryStore,
     /// Held during a flush: a search would miss the records that another flush has taken and not yet stored.
     flushing: Shared<()>,
     stored: IntCounterVec,
@@ -47,14 +47,15 @@ pub(crate) struct Recorder {
     bytes: IntGaugeVec,
 }
 
-impl Recorder {
+impl TelemetryRecorder {
     pub(crate) fn open(
         gateway: &Gateway,
         config: &Config,
-        retention: Retention,
+        retention: TelemetryRetention,
     ) -> io::Result<Self> {
         let folder = config.data.join(FOLDER);
-        let open = |signal: Signal| Store::open(folder.join(signal.name()), signal, retention);
+        let open =
+            |signal: Signal| TelemetryStore::open(folder.join(signal.name()), signal, retention);
         let stored = Opts::new("roost_telemetry_records_total", "Stored spans and log lines.");
         let dropped =
             Opts::new("roost_telemetry_dropped_total", "Dropped spans, log lines and data points.");
@@ -83,7 +84,7 @@ impl Recorder {
         names
     }
 
-    pub(crate) fn store(&self, signal: Signal) -> &Store {
+    pub(crate) fn store(&self, signal: Signal) -> &TelemetryStore {
         match signal {
             Signal::Traces => &self.traces,
             Signal::Logs => &self.logs,
@@ -97,7 +98,7 @@ impl Recorder {
     }
 
     /// Sanitises and stores a batch. Blocks.
-    pub(crate) fn write(&self, signal: Signal, batch: Batch) -> io::Result<Accepted> {
+    pub(crate) fn write(&self, signal: Signal, batch: Batch) -> io::Result<SanitizedBatch> {
         self.write_unless(self.client.node().disk().is_full(), signal, batch)
     }
 
@@ -106,7 +107,7 @@ impl Recorder {
         is_full: bool,
         signal: Signal,
         mut batch: Batch,
-    ) -> io::Result<Accepted> {
+    ) -> io::Result<SanitizedBatch> {
         let (store, now) = (self.store(signal), self.client.now());
         let accepted = batch.sanitize(now, now - store.retention.age);
         self.count_dropped(signal.name(), "invalid", accepted.rejected);
@@ -170,7 +171,7 @@ impl Recorder {
 
     fn maintain(&self) -> io::Result<()> {
         self.flush();
-        let maintain = |store: &Store| {
+        let maintain = |store: &TelemetryStore| {
             for _ in 0..INDEXED_MAX {
                 if !store.maintain(self.client.now())? {
                     break;
@@ -198,7 +199,7 @@ impl Recorder {
 }
 
 /// Stores the last lines of a node that stops.
-struct LastFlush(Arc<Recorder>);
+struct LastFlush(Arc<TelemetryRecorder>);
 
 impl Drop for LastFlush {
     fn drop(&mut self) {

@@ -134,7 +134,7 @@ async fn serve(
     _: Body,
 ) -> Result<Response, Problem> {
     let (telemetry, known) = &*route;
-    let parameters = Parameters::of(&request, &[]).await?;
+    let parameters = TelemetryQueryParams::of(&request, &[]).await?;
     if let Some(name) = parameters.0.keys().find(|it| !known.contains(&it.as_str())) {
         return Err(UNKNOWN_FIELD.because(format!("This route has no parameter {name:?}.")));
     }
@@ -162,7 +162,7 @@ async fn search(
     telemetry: &Telemetry,
     signal: Signal,
     filter: &Filter,
-    parameters: &Parameters,
+    parameters: &TelemetryQueryParams,
 ) -> Result<RecordPage, Problem> {
     let within = |it: &str| it.parse().ok().filter(|it| (1..=LIMIT_MAX).contains(it));
     let limit = parameters.read("limit", "1 to 1,000", within)?.unwrap_or(LIMIT);
@@ -217,9 +217,9 @@ fn ends(text: &str) -> Option<Ends> {
 }
 
 /// The query string of an operator's request.
-pub(crate) struct Parameters(BTreeMap<String, Vec<String>>);
+pub(crate) struct TelemetryQueryParams(BTreeMap<String, Vec<String>>);
 
-impl Parameters {
+impl TelemetryQueryParams {
     /// Admits a request, and reads them. Only the names of `lists` may be repeated.
     pub(crate) async fn of(request: &AdapterRequest, lists: &[&str]) -> Result<Self, Problem> {
         request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;

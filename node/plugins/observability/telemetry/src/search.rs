@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 
 use crate::otlp::{Level, Record, Signal};
 use crate::query::{Filter, Wanted};
-use crate::recorder::Recorder;
+use crate::recorder::TelemetryRecorder;
 use crate::store::Found;
 
 const SERVICE: &str = "telemetry";
@@ -33,7 +33,7 @@ const PAGES_MAX: usize = 10;
 
 /// The traces and logs of a cluster. Clones share state.
 #[derive(Clone)]
-pub struct Telemetry(pub(crate) Arc<Recorder>);
+pub struct Telemetry(pub(crate) Arc<TelemetryRecorder>);
 
 /// Conditions on log lines.
 #[derive(Clone, Debug, Default)]
@@ -63,7 +63,7 @@ pub(crate) struct Gaps {
 
 /// The merged result of a search.
 #[derive(Debug, Default)]
-pub(crate) struct Merged {
+pub(crate) struct MergedResults {
     pub(crate) records: Vec<Record>,
     /// The last of them, if more may follow.
     pub(crate) next: Option<Position>,
@@ -90,7 +90,7 @@ impl Telemetry {
         filter: &Filter,
         before: Option<Position>,
         limit: usize,
-    ) -> Merged {
+    ) -> MergedResults {
         let wanted = |node: u32| {
             let before = before.map(|(time, of, ordinal)| match node.cmp(&of) {
                 std::cmp::Ordering::Less => (time, u64::MAX),
@@ -111,7 +111,7 @@ impl Telemetry {
         let has_more = horizon.is_some() || records.len() > limit;
         records.truncate(limit);
         let next = records.last().map(|it| it.0).filter(|_| has_more);
-        Merged { records: records.into_iter().map(|it| it.1).collect(), next, ends, gaps }
+        MergedResults { records: records.into_iter().map(|it| it.1).collect(), next, ends, gaps }
     }
 
     /// The records that have arrived since an earlier search, at most `limit` of each node, the oldest first.
@@ -121,14 +121,19 @@ impl Telemetry {
         filter: &Filter,
         mut ends: Ends,
         limit: usize,
-    ) -> Merged {
+    ) -> MergedResults {
         // A node that was missing then is followed from now on.
         let wanted = |node| Wanted::Arrived { from: *ends.get(&node).unwrap_or(&u64::MAX), limit };
         let (found, gaps) = self.gather(signal, filter, wanted).await;
         let (mut records, later) = merge(found);
         records.sort_by_key(|it| it.0);
         ends.extend(later);
-        Merged { records: records.into_iter().map(|it| it.1).collect(), next: None, ends, gaps }
+        MergedResults {
+            records: records.into_iter().map(|it| it.1).collect(),
+            next: None,
+            ends,
+            gaps,
+        }
     }
 
     /// All records of some traces, the oldest first. A span that was sent twice is there once.
@@ -186,7 +191,7 @@ impl Telemetry {
                 return Vec::new();
             };
             let _turn = searches.acquire().await;
-            let search = move |it: &Recorder| {
+            let search = move |it: &TelemetryRecorder| {
                 it.flush();
                 serde_json::to_vec(&it.store(signal).search(&filter, wanted)).expect("plain data")
             };

@@ -32,9 +32,9 @@ const RETRY_AFTER_MAX: Duration = Duration::from_mins(2);
 
 /// The last action for each document, so that they can be repeated in any order.
 #[derive(Default)]
-pub(crate) struct Actions(BTreeMap<String, Action>);
+pub(crate) struct BulkActions(BTreeMap<String, BulkAction>);
 
-struct Action {
+struct BulkAction {
     id: String,
     stamp: Time,
     lines: String,
@@ -42,7 +42,7 @@ struct Action {
 
 /// When queries see a write.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum Refresh {
+pub(crate) enum RefreshPolicy {
     Now,
     Later,
 }
@@ -56,14 +56,14 @@ pub(crate) struct BulkWriter {
     pub refused: Shared<u64>,
 }
 
-impl Actions {
+impl BulkActions {
     /// Writes a document, or removes it if there is no source.
     pub(crate) fn add(&mut self, id: String, stamp: Time, source: Option<Value>) {
-        self.0.insert(id.clone(), Action::new(id, stamp, source));
+        self.0.insert(id.clone(), BulkAction::new(id, stamp, source));
     }
 }
 
-impl Action {
+impl BulkAction {
     fn new(id: String, stamp: Time, source: Option<Value>) -> Self {
         let verb = if source.is_some() { "index" } else { "delete" };
         let head =
@@ -82,12 +82,12 @@ impl BulkWriter {
     pub(crate) async fn write(
         &self,
         engine: &Connection,
-        actions: Actions,
-        refresh: Refresh,
+        actions: BulkActions,
+        refresh: RefreshPolicy,
     ) -> io::Result<()> {
         let path = format!(
             "/_bulk?require_alias=true&refresh={}&filter_path=items.*.status,items.*.error.type",
-            refresh == Refresh::Now
+            refresh == RefreshPolicy::Now
         );
         let mut waiting: VecDeque<_> = actions.0.into_values().collect();
         let (mut bytes_max, mut attempts) = (REQUEST_BYTES_MAX, 0);
@@ -112,7 +112,7 @@ impl BulkWriter {
                         );
                         self.refused.with(|it| *it += 1);
                         // Its former text and audience must not be found.
-                        waiting[0] = Action::new(id, waiting[0].stamp, None);
+                        waiting[0] = BulkAction::new(id, waiting[0].stamp, None);
                         continue;
                     }
                     (None | Some(404), ..) => return Err(failure.into()),
@@ -141,7 +141,7 @@ impl BulkWriter {
 }
 
 /// How many of the first actions fit into a request, at least one, and its body.
-fn first_lines(actions: &VecDeque<Action>, bytes_max: usize) -> (usize, String) {
+fn first_lines(actions: &VecDeque<BulkAction>, bytes_max: usize) -> (usize, String) {
     let mut body = String::new();
     for (count, action) in actions.iter().enumerate() {
         if count > 0 && body.len() + action.lines.len() > bytes_max {
@@ -154,7 +154,7 @@ fn first_lines(actions: &VecDeque<Action>, bytes_max: usize) -> (usize, String) 
 
 /// Removes the first actions, and queues the refused ones again. A version conflict says that a later leader was first.
 fn remove_done(
-    waiting: &mut VecDeque<Action>,
+    waiting: &mut VecDeque<BulkAction>,
     count: usize,
     answer: &Value,
 ) -> io::Result<Option<Failure>> {

@@ -18,7 +18,7 @@ use serde_json::Value;
 use tasks::Shared;
 use webpki_root_certs::TLS_SERVER_ROOT_CERTS;
 
-use crate::settings::External;
+use crate::settings::ExternalEngineSettings;
 
 /// Time for a connection. It leaves a query the time to try another address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,7 +28,7 @@ const ERROR_CHARS_MAX: usize = 300;
 
 pub(crate) struct Connection {
     client: Client,
-    pub settings: External,
+    pub settings: ExternalEngineSettings,
     /// The number of the address in use.
     current: Shared<usize>,
 }
@@ -43,7 +43,7 @@ pub(crate) struct Failure {
 
 impl Connection {
     /// Nodes begin with different addresses, by their `number`.
-    pub(crate) fn new(settings: External, number: usize) -> io::Result<Self> {
+    pub(crate) fn new(settings: ExternalEngineSettings, number: usize) -> io::Result<Self> {
         // An error says that the process has one already.
         default_provider().install_default().ok();
         let failed = |error: reqwest::Error| io::Error::other(causes(&error));
@@ -66,7 +66,7 @@ impl Connection {
         body: String,
         timeout: Duration,
     ) -> Result<Value, Failure> {
-        let External { urls, index, .. } = &self.settings;
+        let ExternalEngineSettings { urls, index, .. } = &self.settings;
         let form =
             if rest.starts_with("/_bulk") { "application/x-ndjson" } else { "application/json" };
         let (body, first) = (Bytes::from(body), self.current.with(|it| *it));

@@ -9,16 +9,18 @@ use entity::digest::{hex, sha256};
 use reqwest::Method;
 use runtime::client::Client;
 use search::search::index::{Entry, Hits, IndexQuery, SearchSort, hit_id};
-use search_view::port::{Batch, Change, Checkpoints, Edit, Index, ShardFilter, slot_of};
+use search_view::port::{
+    Checkpoints, IndexBatch, IndexChange, IndexEdit, SearchEngineIndex, ShardFilter, slot_of,
+};
 use serde_json::{Value, json};
 use tasks::Shared;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use crate::bulk::{Actions, BulkWriter, Refresh};
+use crate::bulk::{BulkActions, BulkWriter, RefreshPolicy};
 use crate::connection::{Connection, Failure};
 use crate::dsl;
-use crate::settings::External;
+use crate::settings::ExternalEngineSettings;
 
 /// The end of the index's name. Raise it when the mapping changes, and move the alias.
 const FORMAT: &str = "v1";
@@ -46,7 +48,7 @@ pub(crate) struct ExternalIndex {
 }
 
 /// This cluster, as an index notes its owner.
-struct Owner {
+struct IndexOwner {
     /// The name and the incarnation, which all new clusters of one name share.
     cluster: String,
     /// The random ids of the nodes' data folders. No other cluster has any of them.
@@ -58,19 +60,19 @@ struct Owner {
 }
 
 impl ExternalIndex {
-    pub(crate) fn new(settings: External, client: Client) -> io::Result<Self> {
+    pub(crate) fn new(settings: ExternalEngineSettings, client: Client) -> io::Result<Self> {
         let peers = client.router().peers();
         let engine = Connection::new(settings, peers.me().0 as usize)?;
         let writer = BulkWriter::new(peers.context().clone());
         Ok(Self { engine, writer, client, uuid: Shared::default(), is_own: Shared::default() })
     }
 
-    async fn owner(&self) -> io::Result<Owner> {
+    async fn owner(&self) -> io::Result<IndexOwner> {
         let (mut rosters, me) = (self.client.router().rosters(), self.client.router().peers().me());
         let roster = rosters.wait_for(|it| it.cluster.incarnation > 0).await;
         let roster = roster.map_err(io::Error::other)?;
         let cluster = &roster.cluster;
-        Ok(Owner {
+        Ok(IndexOwner {
             cluster: format!("{}/{:x}", cluster.name, cluster.incarnation),
             disks: roster.nodes.values().map(|it| it.disk.to_string().into()).collect(),
             own_disk: roster.nodes.get(&me).map(|it| it.disk.to_string().into()),
@@ -80,7 +82,7 @@ impl ExternalIndex {
 
     /// Reads the id of the index that has the alias, and refuses that of another cluster or program.
     async fn read_uuid(&self) -> io::Result<String> {
-        let Owner { cluster, disks, own_disk, may_adopt } = self.owner().await?;
+        let IndexOwner { cluster, disks, own_disk, may_adopt } = self.owner().await?;
         let answer = self.engine.send(Method::GET, "", String::new(), READ_TIMEOUT).await?;
         let only = answer.as_object().filter(|it| it.len() == 1).and_then(|it| it.iter().next());
         let Some((name, index)) = only.filter(|(name, it)| {
@@ -134,7 +136,7 @@ impl ExternalIndex {
 }
 
 #[async_trait]
-impl Index for ExternalIndex {
+impl SearchEngineIndex for ExternalIndex {
     fn is_shared(&self) -> bool {
         true
     }
@@ -175,16 +177,16 @@ impl Index for ExternalIndex {
         }
     }
 
-    async fn write(&self, batch: Batch) -> io::Result<()> {
+    async fn write(&self, batch: IndexBatch) -> io::Result<()> {
         self.check().await?;
-        let Batch { changes, checkpoints } = batch;
+        let IndexBatch { changes, checkpoints } = batch;
         let (documents, sweeps) = spawn_blocking(|| bulk_actions(changes)).await?;
-        self.writer.write(&self.engine, documents, Refresh::Now).await?;
+        self.writer.write(&self.engine, documents, RefreshPolicy::Now).await?;
         for sweep in sweeps {
             let path = "/_delete_by_query?conflicts=proceed&refresh=true";
             self.engine.send(Method::POST, path, sweep.to_string(), WRITE_TIMEOUT).await?;
         }
-        let mut actions = Actions::default();
+        let mut actions = BulkActions::default();
         for (shard, checkpoint) in checkpoints.into_iter().filter_map(|it| Some((it.0, it.1?))) {
             let (id, stamp) = (format!("checkpoint.{}", shard.0), checkpoint.position.time);
             actions.add(
@@ -193,7 +195,7 @@ impl Index for ExternalIndex {
                 Some(json!({ "is_checkpoint": true, "checkpoint": (shard, checkpoint) })),
             );
         }
-        self.writer.write(&self.engine, actions, Refresh::Later).await
+        self.writer.write(&self.engine, actions, RefreshPolicy::Later).await
     }
 
     async fn search(&self, mut query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits> {
@@ -223,12 +225,12 @@ impl Index for ExternalIndex {
 }
 
 /// The actions for some changes, and the queries of the sweeps behind them.
-fn bulk_actions(changes: Vec<Change>) -> (Actions, Vec<Value>) {
-    let (mut actions, mut sweeps) = (Actions::default(), Vec::new());
-    for Change { shard, stamp, edit } in changes {
+fn bulk_actions(changes: Vec<IndexChange>) -> (BulkActions, Vec<Value>) {
+    let (mut actions, mut sweeps) = (BulkActions::default(), Vec::new());
+    for IndexChange { shard, stamp, edit } in changes {
         let id = |key: &[u8]| format!("{}.{}", shard.0, hex(&sha256(key)[..16]));
         match edit {
-            Edit::Put(key, document) => {
+            IndexEdit::Put(key, document) => {
                 let entry = Entry::of(&document);
                 let (tokens, keywords) = dsl::fields(entry.is_private);
                 let source = json!({
@@ -238,8 +240,8 @@ fn bulk_actions(changes: Vec<Change>) -> (Actions, Vec<Value>) {
                 });
                 actions.add(id(&key), stamp, Some(source));
             }
-            Edit::Remove(key) => actions.add(id(&key), stamp, None),
-            Edit::Sweep => sweeps.push(json!({ "query": { "bool": { "filter": [
+            IndexEdit::Remove(key) => actions.add(id(&key), stamp, None),
+            IndexEdit::Sweep => sweeps.push(json!({ "query": { "bool": { "filter": [
                 { "term": { "shard": shard.0 } }, { "range": { "stamp": { "lt": stamp.0 } } },
             ] } } })),
         }

@@ -15,12 +15,12 @@ use prometheus::proto::MetricFamily;
 use prometheus::{Gauge, IntCounter, Registry};
 use runtime::client::Client;
 use search_view::SearchView;
-use search_view::port::Index;
+use search_view::port::SearchEngineIndex;
 use search_view::status::{IndexState, IndexStatus};
 
 use crate::embedded::EmbeddedIndex;
 use crate::external::ExternalIndex;
-use crate::settings::{Engine, SECTION};
+use crate::settings::{SECTION, SearchEngineKind};
 
 /// The folder of the embedded index, within the data folder.
 const FOLDER: &str = "search";
@@ -28,9 +28,9 @@ const FOLDER: &str = "search";
 const SEARCH_OFF: ProblemClass = ProblemClass { status: 409, code: "search_off" };
 
 /// Search and suggestions.
-pub struct Search(Engine);
+pub struct Search(SearchEngineKind);
 
-struct Running {
+struct SearchService {
     client: Client,
     engine: SearchEngine,
     view: Option<Arc<SearchView>>,
@@ -70,22 +70,22 @@ impl Part for Search {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        Engine::read(config).map(Self)
+        SearchEngineKind::read(config).map(Self)
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let (client, folder) = (node.gateway.client.clone(), node.config.data.join(FOLDER));
         let failed = |what: &str, error: io::Error| OpenError::Io(what.to_owned(), error);
         // An index that follows no log would keep deleted texts for ever.
-        if !matches!(self.0, Engine::Embedded) && folder.exists() {
+        if !matches!(self.0, SearchEngineKind::Embedded) && folder.exists() {
             fs::remove_dir_all(&folder).map_err(|it| failed("removing the search index", it))?;
         }
-        let (engine, index): (_, Option<Arc<dyn Index>>) = match self.0 {
-            Engine::Off => (SearchEngine::Off, None),
-            Engine::Embedded => {
+        let (engine, index): (_, Option<Arc<dyn SearchEngineIndex>>) = match self.0 {
+            SearchEngineKind::Off => (SearchEngine::Off, None),
+            SearchEngineKind::Embedded => {
                 (SearchEngine::Embedded, Some(Arc::new(EmbeddedIndex::new(folder))))
             }
-            Engine::External(settings) => {
+            SearchEngineKind::External(settings) => {
                 let index = ExternalIndex::new(*settings, client.clone())
                     .map_err(|it| failed("[search] ca_file", it))?;
                 (SearchEngine::External, Some(Arc::new(index)))
@@ -95,7 +95,7 @@ impl Part for Search {
         if let Some((view, index)) = view.clone().zip(index) {
             node.gateway.metrics.add_source(move || metrics(&view.status(), index.refused_count()));
         }
-        let running = Arc::new(Running { client, engine, view });
+        let running = Arc::new(SearchService { client, engine, view });
 
         let (path, summary) =
             ("/v2/operator/search", "Shows how far the search index of each node is.");
@@ -123,7 +123,7 @@ impl Part for Search {
     }
 }
 
-impl Running {
+impl SearchService {
     fn status(&self, mut nodes: BTreeMap<NodeId, Option<IndexStatus>>) -> SearchStatus {
         let roster = self.client.router().roster();
         let nodes = roster.nodes.iter().filter_map(|(node, it)| {

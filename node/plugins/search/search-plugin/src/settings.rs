@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use blob_store::Signer;
-use blob_store::settings::Place;
+use blob_store::settings::BlobStoreLocation;
 use config::{Config, Section, SettingError};
 use reqwest::Url;
 use serde::Deserialize;
@@ -11,14 +11,14 @@ use serde::Deserialize;
 pub(crate) const SECTION: Section = Section::table("search");
 
 /// Where the index is.
-pub(crate) enum Engine {
+pub(crate) enum SearchEngineKind {
     Off,
     Embedded,
-    External(Box<External>),
+    External(Box<ExternalEngineSettings>),
 }
 
 /// Elasticsearch or `OpenSearch`.
-pub(crate) struct External {
+pub(crate) struct ExternalEngineSettings {
     /// At least one. Each may have a user and a password.
     pub urls: Vec<Url>,
     /// The alias of the index.
@@ -31,7 +31,7 @@ pub(crate) struct External {
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Settings {
-    engine: Option<Addresses>,
+    engine: Option<EngineAddresses>,
     index: String,
     api_key: String,
     region: String,
@@ -42,12 +42,12 @@ struct Settings {
 
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "engine: give a text, or a list of addresses")]
-enum Addresses {
+enum EngineAddresses {
     One(String),
     Several(Vec<String>),
 }
 
-impl Engine {
+impl SearchEngineKind {
     pub(crate) fn read(config: &Config) -> Result<Self, SettingError> {
         let Settings {
             engine,
@@ -61,12 +61,12 @@ impl Engine {
         let given = |text: String| Some(text).filter(|it| !it.is_empty());
         let texts = match engine {
             None => return Ok(Self::Embedded),
-            Some(Addresses::One(text)) => match text.as_str() {
+            Some(EngineAddresses::One(text)) => match text.as_str() {
                 "embedded" => return Ok(Self::Embedded),
                 "off" => return Ok(Self::Off),
                 _ => vec![text],
             },
-            Some(Addresses::Several(texts)) => texts,
+            Some(EngineAddresses::Several(texts)) => texts,
         };
         let is_http = |it: &Url| ["http", "https"].contains(&it.scheme());
         let urls: Option<Vec<_>> =
@@ -82,15 +82,26 @@ impl Engine {
                 .refuse("index: use a-z, 0-9, and behind the first character also - _ and ."));
         }
         let (api_key, ca_file) = (given(api_key), given(ca_file).map(PathBuf::from));
-        let amazon = Place { region, access_key_id, secret_access_key_file, ..Place::default() };
+        let amazon = BlobStoreLocation {
+            region,
+            access_key_id,
+            secret_access_key_file,
+            ..BlobStoreLocation::default()
+        };
         let has_password = api_key.is_some() || urls.iter().any(|it| !it.username().is_empty());
-        let signer = if amazon == Place::default() {
+        let signer = if amazon == BlobStoreLocation::default() {
             None
         } else if amazon.region.is_empty() || has_password {
             return Err(SECTION.refuse("region: SigV4 needs it, and takes no password or api_key."));
         } else {
             Some(amazon.signer().map_err(|why| SECTION.refuse(why))?)
         };
-        Ok(Self::External(Box::new(External { urls, index, api_key, signer, ca_file })))
+        Ok(Self::External(Box::new(ExternalEngineSettings {
+            urls,
+            index,
+            api_key,
+            signer,
+            ca_file,
+        })))
     }
 }

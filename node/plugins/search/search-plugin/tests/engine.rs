@@ -13,7 +13,9 @@ use entity::{Address, Id, Key, Time};
 use search::search::index::{Hits, IndexQuery, SearchSort};
 use search::search::{Matching, ParsedQuery};
 use search_plugin::embedded::EmbeddedIndex;
-use search_view::port::{Batch, Change, Checkpoint, Edit, Index, ShardFilter};
+use search_view::port::{
+    Checkpoint, IndexBatch, IndexChange, IndexEdit, SearchEngineIndex, ShardFilter,
+};
 use search_view::scan::ScanIndex;
 use workload::chance::Rng;
 
@@ -41,7 +43,7 @@ async fn opened(name: &str) -> (EmbeddedIndex, PathBuf) {
 }
 
 /// Puts texts under numbers from `first` on, into two shards.
-fn batch(first: u64, texts: &[String], is_private: bool) -> Batch {
+fn batch(first: u64, texts: &[String], is_private: bool) -> IndexBatch {
     let changes = (first..).zip(texts).map(|(number, text)| {
         let document = Document {
             kind: "post",
@@ -52,17 +54,17 @@ fn batch(first: u64, texts: &[String], is_private: bool) -> Batch {
             names: text.split(' ').take(1).map(str::to_owned).collect(),
             ..Document::default()
         };
-        change(number, |key| Edit::Put(key, Box::new(document)))
+        change(number, |key| IndexEdit::Put(key, Box::new(document)))
     });
-    Batch {
+    IndexBatch {
         changes: changes.collect(),
         checkpoints: [(ShardId(0), Some(Checkpoint::default()))].into(),
     }
 }
 
-fn change(number: u64, edit: impl FnOnce(bytes::Bytes) -> Edit) -> Change {
+fn change(number: u64, edit: impl FnOnce(bytes::Bytes) -> IndexEdit) -> IndexChange {
     let key = head(&Address { kind: 1, key: number.to_bytes() });
-    Change { shard: ShardId(u32::from(number % 2 == 1)), stamp: Time(number), edit: edit(key) }
+    IndexChange { shard: ShardId(u32::from(number % 2 == 1)), stamp: Time(number), edit: edit(key) }
 }
 
 fn query(text: &str, matching: Matching) -> IndexQuery {
@@ -71,7 +73,7 @@ fn query(text: &str, matching: Matching) -> IndexQuery {
 }
 
 /// The second shard has handed over half of all slots.
-async fn search(index: &dyn Index, query: &IndexQuery) -> Hits {
+async fn search(index: &dyn SearchEngineIndex, query: &IndexQuery) -> Hits {
     let shards = [(0, None), (1, Some(8_192))];
     let shards = shards.map(|(shard, slots_end)| ShardFilter { shard: ShardId(shard), slots_end });
     index.search(query.clone(), shards.into()).await.unwrap()
@@ -82,12 +84,12 @@ async fn hits_and_counts_equal_those_of_a_plain_scan() {
     let mut chance = Rng::of(1, "texts");
     let (texts, (index, _), scan) =
         (texts(&mut chance), opened("scan").await, ScanIndex::default());
-    for engine in [&index as &dyn Index, &scan] {
+    for engine in [&index as &dyn SearchEngineIndex, &scan] {
         engine.write(batch(0, &texts, false)).await.unwrap();
         engine.write(batch(100, &texts[..50], true)).await.unwrap();
         let mut removals = batch(200, &texts[..20], false);
-        removals.changes.extend((210..240).map(|it| change(it, Edit::Remove)));
-        removals.changes.push(change(40, |_| Edit::Sweep));
+        removals.changes.extend((210..240).map(|it| change(it, IndexEdit::Remove)));
+        removals.changes.push(change(40, |_| IndexEdit::Sweep));
         engine.write(removals).await.unwrap();
     }
     let mut found = 0;
@@ -135,7 +137,7 @@ async fn titles_come_before_frequent_words() {
     let ((index, _), mut pages) = (opened("titles").await, batch(0, &texts, false));
     for change in &mut pages.changes {
         change.shard = ShardId(0);
-        if let Edit::Put(_, document) = &mut change.edit {
+        if let IndexEdit::Put(_, document) = &mut change.edit {
             document.kind = "page";
         }
     }
@@ -243,7 +245,7 @@ async fn removals_from_an_empty_index_take_no_memory() {
     let before = anonymous_kib();
     for round in 0..50 {
         let mut removals = batch(0, &[], false);
-        removals.changes.extend((0..1_000).map(|it| change(round * 1_000 + it, Edit::Remove)));
+        removals.changes.extend((0..1_000).map(|it| change(round * 1_000 + it, IndexEdit::Remove)));
         index.write(removals).await.unwrap();
     }
     let grown = anonymous_kib().saturating_sub(before);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::slots::{Directory, ShardId};
 use cluster::transport::NodeId;
 use entity::{Data, Release, data};
@@ -132,7 +132,7 @@ async fn cover(view: &SearchView, mut query: IndexQuery) -> Option<Hits> {
 /// Assigns shards to few nodes: to this one, and then to the one that has most of the rest.
 fn plan(
     view: &SearchView,
-    roster: &Roster,
+    roster: &ClusterMetadata,
     shards: &BTreeSet<ShardId>,
     may_ask: impl Fn((NodeId, ShardId)) -> bool,
 ) -> Vec<(NodeId, Vec<ShardId>)> {

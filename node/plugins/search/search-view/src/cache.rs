@@ -52,13 +52,14 @@ impl QueryCache {
 mod tests {
     use std::time::Duration;
 
-    use tasks::{Drift, NodeContext};
+    use tasks::{ClockDrift, NodeContext};
 
     use super::*;
 
     #[tokio::test]
     async fn expired_hits_do_not_accumulate() {
-        let (cache, start) = (QueryCache::default(), NodeContext::new(0, Drift::default()).now());
+        let (cache, start) =
+            (QueryCache::default(), NodeContext::new(0, ClockDrift::default()).now());
         let at = |second: u64| start + Duration::from_secs(second);
         let key = |second: u64| Bytes::from(second.to_string());
         for second in 0..100 {

@@ -11,7 +11,7 @@ use entity::transaction::{Order, Part, Range};
 use entity::{Data, Key};
 use runtime::changes::ChangeFeed;
 
-use crate::port::Edit;
+use crate::port::IndexEdit;
 
 /// Rows that are read at once.
 const PAGE_ROWS: usize = 256;
@@ -30,23 +30,23 @@ pub(crate) type KeyRange = (Vec<u8>, Vec<u8>);
 
 /// The work that a round has done.
 #[derive(Debug, Default)]
-pub(crate) struct Budget(usize);
+pub(crate) struct IndexingBudget(usize);
 
-impl Budget {
+impl IndexingBudget {
     pub(crate) fn is_spent(&self) -> bool {
         self.0 >= ROUND_BYTES
     }
 }
 
 /// Reads one shard for one round.
-pub(crate) struct Documents<'a> {
+pub(crate) struct DocumentBuilder<'a> {
     pub feed: &'a ChangeFeed,
     pub searchables: &'a [Searchable],
-    pub budget: &'a mut Budget,
-    pub edits: Vec<Edit>,
+    pub budget: &'a mut IndexingBudget,
+    pub edits: Vec<IndexEdit>,
 }
 
-impl Documents<'_> {
+impl DocumentBuilder<'_> {
     /// Makes the edits for some records. Yields the rows that have to be read again, because a related table has changed.
     pub(crate) async fn apply(&mut self, records: Vec<Record>) -> io::Result<BTreeSet<KeyRange>> {
         // By the entity's prefix and the number of a searchable.
@@ -151,10 +151,10 @@ impl Documents<'_> {
                         let start = join(&table_range(prefix, table).0, source.key);
                         self.append_rows(&start, &mut document.text).await?;
                     }
-                    self.edits.push(Edit::Put(key, Box::new(document)));
+                    self.edits.push(IndexEdit::Put(key, Box::new(document)));
                 }
                 Ok(None) if probe::mutant!(RemovalUnindexed) => {}
-                Ok(None) => self.edits.push(Edit::Remove(key)),
+                Ok(None) => self.edits.push(IndexEdit::Remove(key)),
                 Err(error) => tracing::warn!(%error, ?searchable, "row not indexed"),
             }
         }

@@ -12,12 +12,12 @@ use runtime::changes::ChangeFeed;
 use search::search::index::ANALYSIS;
 use tasks::Moment;
 
-use crate::documents::{Budget, Documents};
-use crate::port::{Batch, Change, Checkpoint, Edit, slot_of};
+use crate::documents::{DocumentBuilder, IndexingBudget};
+use crate::port::{Checkpoint, IndexBatch, IndexChange, IndexEdit, slot_of};
 use crate::status::IndexState;
 
 /// The indexing of one shard.
-pub(crate) struct Follower {
+pub(crate) struct ShardIndexer {
     /// What the index has; none before the first write.
     pub stored: Option<Checkpoint>,
     /// What it has after the next write.
@@ -30,9 +30,9 @@ pub(crate) struct Follower {
     pub is_rebuild_ordered: bool,
 }
 
-/// What queries and operators know of a [`Follower`].
+/// What queries and operators know of a [`ShardIndexer`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Progress {
+pub(crate) struct IndexingProgress {
     has_gap: bool,
     has_target: bool,
     pub caught_up_at: Moment,
@@ -43,7 +43,7 @@ pub(crate) struct Progress {
 /// An index that has not reached the end of its log for so long is behind.
 const LAG_MAX: Duration = Duration::from_secs(3);
 
-impl Progress {
+impl IndexingProgress {
     pub(crate) fn state(self, now: Moment) -> IndexState {
         if self.has_gap {
             IndexState::Building
@@ -55,7 +55,7 @@ impl Progress {
     }
 }
 
-impl Follower {
+impl ShardIndexer {
     pub(crate) fn new(stored: Option<Checkpoint>, now: Moment) -> Self {
         let checkpoint = stored.clone();
         Self { stored, checkpoint, target: None, caught_up_at: now, is_rebuild_ordered: false }
@@ -65,8 +65,8 @@ impl Follower {
     pub(crate) async fn read_log(
         &mut self,
         (feed, searchables): (&ChangeFeed, &[Searchable]),
-        budget: &mut Budget,
-        batch: &mut Batch,
+        budget: &mut IndexingBudget,
+        batch: &mut IndexBatch,
     ) -> io::Result<bool> {
         let has_gap = self.checkpoint.as_ref().is_none_or(|it| it.analysis < Some(ANALYSIS));
         if has_gap || self.is_rebuild_ordered {
@@ -84,7 +84,7 @@ impl Follower {
                 return Ok(false);
             };
             let is_end = position == checkpoint.position || position.time >= end;
-            let mut documents = Documents { feed, searchables, budget, edits: Vec::new() };
+            let mut documents = DocumentBuilder { feed, searchables, budget, edits: Vec::new() };
             checkpoint.scans.extend(documents.apply(records).await?);
             checkpoint.position = position;
             add(documents, position.time, batch);
@@ -99,11 +99,11 @@ impl Follower {
     pub(crate) async fn scan(
         &mut self,
         (feed, searchables): (&ChangeFeed, &[Searchable]),
-        budget: &mut Budget,
-        batch: &mut Batch,
+        budget: &mut IndexingBudget,
+        batch: &mut IndexBatch,
     ) -> io::Result<()> {
         let Some(checkpoint) = &mut self.checkpoint else { return Ok(()) };
-        let mut documents = Documents { feed, searchables, budget, edits: Vec::new() };
+        let mut documents = DocumentBuilder { feed, searchables, budget, edits: Vec::new() };
         while let Some(range) = checkpoint.scans.last_mut().filter(|_| !documents.budget.is_spent())
         {
             match documents.scan(range).await? {
@@ -113,7 +113,7 @@ impl Follower {
         }
         add(documents, checkpoint.position.time, batch);
         if let Some(stamp) = checkpoint.rebuild.take_if(|_| checkpoint.scans.is_empty()) {
-            batch.changes.push(Change { shard: feed.shard(), stamp, edit: Edit::Sweep });
+            batch.changes.push(IndexChange { shard: feed.shard(), stamp, edit: IndexEdit::Sweep });
             checkpoint.has_gap = false;
         }
         Ok(())
@@ -144,11 +144,11 @@ impl Follower {
         self.caught_up_at = at;
     }
 
-    pub(crate) fn progress(&self) -> Progress {
+    pub(crate) fn progress(&self) -> IndexingProgress {
         let stored = self.stored.as_ref();
         let reached = self.checkpoint.as_ref().map(|it| it.position.time);
         let rebuilding = stored.filter(|it| it.rebuild.is_some()).and_then(|it| it.scans.first());
-        Progress {
+        IndexingProgress {
             has_gap: stored.is_none_or(|it| it.has_gap),
             has_target: self.target.is_some() && self.target <= reached,
             caught_up_at: self.caught_up_at,
@@ -157,7 +157,7 @@ impl Follower {
     }
 }
 
-fn add(documents: Documents<'_>, stamp: Time, to: &mut Batch) {
+fn add(documents: DocumentBuilder<'_>, stamp: Time, to: &mut IndexBatch) {
     let shard = documents.feed.shard();
-    to.changes.extend(documents.edits.into_iter().map(|edit| Change { shard, stamp, edit }));
+    to.changes.extend(documents.edits.into_iter().map(|edit| IndexChange { shard, stamp, edit }));
 }

@@ -11,9 +11,9 @@ use futures::future::join_all;
 use runtime::changes::{ChangeFeed, next_change};
 use tasks::Moment;
 
-use crate::documents::Budget;
-use crate::follower::Follower;
-use crate::port::{Batch, Change, Edit};
+use crate::documents::IndexingBudget;
+use crate::follower::ShardIndexer;
+use crate::port::{IndexBatch, IndexChange, IndexEdit};
 use crate::view::SearchView;
 
 /// Longest time between two rounds while no log grows. A round also finds new shards, and shows that the index is current.
@@ -37,7 +37,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 struct Indexer {
     view: Arc<SearchView>,
-    followers: BTreeMap<ShardId, Follower>,
+    followers: BTreeMap<ShardId, ShardIndexer>,
     is_open: bool,
     /// Whether the last round has left nothing to do until a log grows.
     is_idle: bool,
@@ -100,7 +100,7 @@ impl Indexer {
         if view.node().disk().is_full() && !view.index.is_shared() {
             return Err(io::Error::new(io::ErrorKind::StorageFull, "the disk is nearly full"));
         }
-        let (mut budget, mut batch) = (Budget::default(), self.forget_strays());
+        let (mut budget, mut batch) = (IndexingBudget::default(), self.forget_strays());
         let caught_up = self.read(&feeds, &mut budget, &mut batch).await?;
 
         let is_quiet = batch.changes.is_empty();
@@ -168,7 +168,7 @@ impl Indexer {
             let follower = self
                 .followers
                 .entry(*shard)
-                .or_insert_with(|| Follower::new(checkpoint.clone(), now));
+                .or_insert_with(|| ShardIndexer::new(checkpoint.clone(), now));
             if !self.is_open || follower.stored != checkpoint {
                 (follower.checkpoint, follower.stored) = (checkpoint.clone(), checkpoint);
             }
@@ -178,17 +178,17 @@ impl Indexer {
     }
 
     /// Removes the documents of shards that have left this node.
-    fn forget_strays(&mut self) -> Batch {
+    fn forget_strays(&mut self) -> IndexBatch {
         let node = self.view.node();
         let (roster, me, mut batch) =
-            (node.router().roster(), node.router().peers().me(), Batch::default());
+            (node.router().roster(), node.router().peers().me(), IndexBatch::default());
         self.strays.retain(|_| !self.view.index.is_shared());
         // A replica that is only starting has no feed yet.
         let has_left = |it: &mut ShardId| {
             roster.has(*it) && roster.members(*it).iter().all(|it| it.node != me.0)
         };
         for shard in self.strays.extract_if(.., has_left) {
-            batch.changes.push(Change { shard, stamp: Time::MAX, edit: Edit::Sweep });
+            batch.changes.push(IndexChange { shard, stamp: Time::MAX, edit: IndexEdit::Sweep });
             batch.checkpoints.insert(shard, None);
         }
         batch
@@ -198,8 +198,8 @@ impl Indexer {
     async fn read(
         &mut self,
         feeds: &BTreeMap<ShardId, ChangeFeed>,
-        budget: &mut Budget,
-        batch: &mut Batch,
+        budget: &mut IndexingBudget,
+        batch: &mut IndexBatch,
     ) -> io::Result<Vec<ShardId>> {
         let searchables = &self.view.node().registry().searchables[..];
         let mut all: Vec<_> = self.followers.values_mut().zip(feeds.values()).collect();
@@ -216,7 +216,7 @@ impl Indexer {
         Ok(caught_up)
     }
 
-    async fn write(&mut self, mut batch: Batch) -> io::Result<()> {
+    async fn write(&mut self, mut batch: IndexBatch) -> io::Result<()> {
         let changed = self.followers.iter().filter(|(_, it)| it.checkpoint != it.stored);
         batch.checkpoints.extend(changed.map(|(shard, it)| (*shard, it.checkpoint.clone())));
         if batch.checkpoints.is_empty() && batch.changes.is_empty() {

@@ -14,7 +14,7 @@ use search::search::index::{Hit, Hits, IndexQuery, Place};
 
 /// A search engine. After any error it is opened again.
 #[async_trait]
-pub trait Index: Send + Sync {
+pub trait SearchEngineIndex: Send + Sync {
     /// Whether all nodes have the same one. The leader of each shard feeds it then, and not every replica.
     fn is_shared(&self) -> bool;
 
@@ -25,7 +25,7 @@ pub trait Index: Send + Sync {
     async fn check(&self) -> io::Result<()>;
 
     /// Applies changes in order, and then stores the checkpoints. Queries see all of it when this returns.
-    async fn write(&self, batch: Batch) -> io::Result<()>;
+    async fn write(&self, batch: IndexBatch) -> io::Result<()>;
 
     /// Runs a query on the documents of some shards.
     async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits>;
@@ -58,27 +58,27 @@ pub struct Checkpoint {
 
 /// What is written at once.
 #[derive(Debug, Default)]
-pub struct Batch {
+pub struct IndexBatch {
     /// In order.
-    pub changes: Vec<Change>,
+    pub changes: Vec<IndexChange>,
     /// Those that have changed; none for a shard that the index is to forget.
     pub checkpoints: BTreeMap<ShardId, Option<Checkpoint>>,
 }
 
 /// A change of the documents of a shard.
 #[derive(Debug)]
-pub struct Change {
+pub struct IndexChange {
     /// The shard. During a split two have the same row.
     pub shard: ShardId,
     /// The time of the shard's last record that was read. It never falls, so a shared engine refuses late writers by it.
     pub stamp: Time,
     /// What changes.
-    pub edit: Edit,
+    pub edit: IndexEdit,
 }
 
-/// What a [`Change`] does.
+/// What a [`IndexChange`] does.
 #[derive(Debug)]
-pub enum Edit {
+pub enum IndexEdit {
     /// Replaces the document of a storage key.
     Put(Bytes, Box<Document>),
     /// Removes it, if there is one.
@@ -126,7 +126,7 @@ pub fn hit(key: &[u8], place: Place) -> io::Result<Hit> {
     })
 }
 
-/// Applies the checkpoints of a [`Batch`].
+/// Applies the checkpoints of a [`IndexBatch`].
 pub fn update(all: &mut Checkpoints, changed: BTreeMap<ShardId, Option<Checkpoint>>) {
     for (shard, checkpoint) in changed {
         all.remove(&shard);

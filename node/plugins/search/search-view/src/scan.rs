@@ -10,21 +10,24 @@ use entity::Time;
 use search::search::index::{BASE_SCORE, Entry, Hits, IndexQuery, Place, hit_id};
 use tasks::Shared;
 
-use crate::port::{Batch, Change, Checkpoints, Edit, Index, ShardFilter, hit, slot_of, update};
+use crate::port::{
+    Checkpoints, IndexBatch, IndexChange, IndexEdit, SearchEngineIndex, ShardFilter, hit, slot_of,
+    update,
+};
 
 /// The engine.
 #[derive(Default)]
-pub struct ScanIndex(Shared<Stored>);
+pub struct ScanIndex(Shared<ScanIndexData>);
 
 #[derive(Default)]
-struct Stored {
+struct ScanIndexData {
     /// Each with its stamp.
     entries: BTreeMap<(ShardId, Bytes), (Entry, Time)>,
     checkpoints: Checkpoints,
 }
 
 #[async_trait]
-impl Index for ScanIndex {
+impl SearchEngineIndex for ScanIndex {
     fn is_shared(&self) -> bool {
         false
     }
@@ -37,15 +40,15 @@ impl Index for ScanIndex {
         Ok(())
     }
 
-    async fn write(&self, batch: Batch) -> io::Result<()> {
-        self.0.with(|Stored { entries, checkpoints }| {
-            for Change { shard, stamp, edit } in batch.changes {
+    async fn write(&self, batch: IndexBatch) -> io::Result<()> {
+        self.0.with(|ScanIndexData { entries, checkpoints }| {
+            for IndexChange { shard, stamp, edit } in batch.changes {
                 match edit {
-                    Edit::Put(key, it) => {
+                    IndexEdit::Put(key, it) => {
                         drop(entries.insert((shard, key), (Entry::of(&it), stamp)));
                     }
-                    Edit::Remove(key) => drop(entries.remove(&(shard, key))),
-                    Edit::Sweep => entries.retain(|key, it| key.0 != shard || it.1 >= stamp),
+                    IndexEdit::Remove(key) => drop(entries.remove(&(shard, key))),
+                    IndexEdit::Sweep => entries.retain(|key, it| key.0 != shard || it.1 >= stamp),
                 }
             }
             update(checkpoints, batch.checkpoints);

@@ -18,9 +18,9 @@ use tokio::sync::Notify;
 
 use crate::aggregator::{self, PART_SERVICE};
 use crate::cache::QueryCache;
-use crate::follower::Progress;
+use crate::follower::IndexingProgress;
 use crate::indexer;
-use crate::port::Index;
+use crate::port::SearchEngineIndex;
 use crate::status::{IndexState, IndexStatus, IndexedShard};
 use crate::thesaurus::{self, ThesaurusCopy};
 
@@ -38,17 +38,17 @@ const START_TIMEOUT: Duration = Duration::from_secs(5);
 /// Search on one node.
 pub struct SearchView {
     pub(crate) client: Client,
-    pub(crate) index: Arc<dyn Index>,
+    pub(crate) index: Arc<dyn SearchEngineIndex>,
     pub(crate) cache: QueryCache,
     pub(crate) thesaurus: Shared<ThesaurusCopy>,
     /// Wakes the idle indexer for a rebuild, or after a failed query.
     pub(crate) orders: Notify,
-    state: Shared<State>,
+    state: Shared<SearchViewState>,
 }
 
 #[derive(Default)]
-struct State {
-    progress: BTreeMap<ShardId, Progress>,
+struct SearchViewState {
+    progress: BTreeMap<ShardId, IndexingProgress>,
     /// The shards that the other nodes feed to a shared engine.
     elsewhere: BTreeMap<ShardId, IndexState>,
     /// Without its shards.
@@ -60,8 +60,8 @@ struct State {
     start_deadline: Option<Moment>,
 }
 
-impl State {
-    fn state_of(&self, progress: &Progress, now: Moment) -> IndexState {
+impl SearchViewState {
+    fn state_of(&self, progress: &IndexingProgress, now: Moment) -> IndexState {
         if self.is_opening || self.has_query_failed {
             IndexState::Building
         } else {
@@ -72,7 +72,7 @@ impl State {
 
 impl SearchView {
     /// Starts to index and to answer, in tasks of the node.
-    pub fn start(client: &Client, index: Arc<dyn Index>) -> Arc<Self> {
+    pub fn start(client: &Client, index: Arc<dyn SearchEngineIndex>) -> Arc<Self> {
         let (cache, thesaurus, orders, state) = Default::default();
         let view =
             Arc::new(Self { client: client.clone(), index, cache, thesaurus, orders, state });
@@ -95,7 +95,7 @@ impl SearchView {
     /// The status of this node.
     pub fn status(&self) -> IndexStatus {
         let (now, directory) = (self.context().now(), self.node().router().roster().directory());
-        let line = |shard: &ShardId, progress: &Progress, state| {
+        let line = |shard: &ShardId, progress: &IndexingProgress, state| {
             let slots = directory.as_ref().map_or_default(|it| it.range(*shard));
             let percent = |slot: u16| {
                 100 * usize::from(slot.saturating_sub(slots.start)) / slots.len().max(1)
@@ -161,7 +161,11 @@ impl SearchView {
     }
 
     /// Takes the result of a round of the indexer.
-    pub(crate) fn report(&self, progress: BTreeMap<ShardId, Progress>, error: Option<&io::Error>) {
+    pub(crate) fn report(
+        &self,
+        progress: BTreeMap<ShardId, IndexingProgress>,
+        error: Option<&io::Error>,
+    ) {
         let error = error.map(ToString::to_string);
         self.state.with(|it| {
             if let Some(error) = error.as_ref().filter(|_| it.status.error.is_none()) {

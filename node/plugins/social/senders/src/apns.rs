@@ -18,11 +18,11 @@ use serde_json::{Value, json};
 use social::notifications::api::Urgency;
 use tasks::Shared;
 
-use crate::holds::Holds;
-use crate::http::{Answer, Http};
+use crate::holds::ProviderBackoffs;
+use crate::http::{ProviderClient, ProviderResponse};
 use crate::message::{Message, fit};
 use crate::outcome::{NotSent, Sent};
-use crate::senders::Ports;
+use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_key, refuse};
 use config::SettingError;
 
@@ -40,21 +40,21 @@ const BUSY: Duration = Duration::from_mins(1);
 
 /// Sends to devices of Apple.
 pub(crate) struct Apns {
-    http: Http,
+    http: ProviderClient,
     url: String,
     key: SigningKey,
     key_id: String,
     team_id: String,
     /// The token that all requests share, and when it was made.
     token: Shared<Option<(String, Time)>>,
-    holds: Holds,
+    holds: ProviderBackoffs,
     /// The apps of the team that messages were accepted for. With one, the settings name the right environment.
     accepted_topics: Shared<BTreeSet<String>>,
-    ports: Ports,
+    ports: SenderDependencies,
 }
 
 /// What to do about an answer.
-enum Verdict {
+enum ApnsVerdict {
     Done(Result<Sent, NotSent>),
     /// Send the same again.
     Again,
@@ -64,7 +64,7 @@ impl Apns {
     /// Opens the channel if there is a key for it.
     pub(crate) fn open(
         settings: &Settings,
-        ports: &Ports,
+        ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Option<Self>, SettingError> {
         const FILE: &str = "apns_key_file";
@@ -76,13 +76,13 @@ impl Apns {
         let key = EcdsaKeyPair::from_pkcs8(algorithm, der.secret_pkcs8_der(), &SystemRandom::new());
         let expected = |error| refuse(FILE, format!("expected a P-256 key: {error}"));
         Ok(Some(Self {
-            http: Http::new(ports, roots, None)?,
+            http: ProviderClient::new(ports, roots, None)?,
             url: needed("apns_url", &settings.apns_url)?.trim_end_matches('/').to_owned(),
             key: SigningKey::Es256(key.map_err(expected)?),
             key_id: needed("apns_key_id", &settings.apns_key_id)?.to_owned(),
             team_id: needed("apns_team_id", &settings.apns_team_id)?.to_owned(),
             token: Shared::default(),
-            holds: Holds::default(),
+            holds: ProviderBackoffs::default(),
             accepted_topics: Shared::default(),
             ports: ports.clone(),
         }))
@@ -106,8 +106,8 @@ impl Apns {
             let request = request.map_err(|error| NotSent::Refused(error.to_string()))?;
             let answer = self.http.send(request).await?;
             match self.judge(topic, &answer) {
-                Verdict::Done(outcome) => return outcome,
-                Verdict::Again => {}
+                ApnsVerdict::Done(outcome) => return outcome,
+                ApnsVerdict::Again => {}
             }
         }
         Err(NotSent::later("refused twice"))
@@ -142,7 +142,7 @@ impl Apns {
         })
     }
 
-    fn judge(&self, topic: &str, answer: &Answer) -> Verdict {
+    fn judge(&self, topic: &str, answer: &ProviderResponse) -> ApnsVerdict {
         let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let reason = body["reason"].as_str().unwrap_or_default();
         let (has_worked, is_known) =
@@ -160,11 +160,11 @@ impl Apns {
             }
             (_, "ExpiredProviderToken") => {
                 self.token.with(Option::take);
-                return Verdict::Again;
+                return ApnsVerdict::Again;
             }
             (_, "UnrelatedKeyIdInToken" | "IdleTimeout") => {
                 answer.abandon_connection();
-                return Verdict::Again;
+                return ApnsVerdict::Again;
             }
             // Users name the topic: that of another team must not pause the channel.
             (403, _) if has_worked && !is_known => Err(NotSent::Refused(answer.to_string())),
@@ -180,7 +180,7 @@ impl Apns {
             }
             _ => Err(NotSent::Refused(answer.to_string())),
         };
-        Verdict::Done(outcome)
+        ApnsVerdict::Done(outcome)
     }
 }
 

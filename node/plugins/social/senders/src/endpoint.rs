@@ -2,12 +2,12 @@
 
 use hyper::Uri;
 use hyper::http::uri::Scheme;
-use outbound::Guard;
+use outbound::EgressGuard;
 
 use crate::outcome::NotSent;
 
 /// Reads an endpoint. A name in it is checked when it is resolved, before each connection.
-pub(crate) fn read_endpoint(guard: &Guard, text: &str) -> Result<Uri, NotSent> {
+pub(crate) fn read_endpoint(guard: &EgressGuard, text: &str) -> Result<Uri, NotSent> {
     let refused = |why: &str| NotSent::Refused(format!("the endpoint {why}"));
     let url: Uri = text.parse().map_err(|_malformed| refused("is no URL"))?;
     if url.scheme() != Some(&Scheme::HTTPS) {
@@ -29,7 +29,7 @@ mod tests {
 
     #[test]
     fn endpoints_are_secure_urls_of_public_hosts() {
-        let guard = Guard::new("").unwrap();
+        let guard = EgressGuard::new("").unwrap();
         let cases = [
             ("https://push.example.com/a?b=c", ""),
             ("https://8.8.8.8:8443/a", ""),

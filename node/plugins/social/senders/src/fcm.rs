@@ -16,12 +16,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use social::notifications::api::Urgency;
 
-use crate::holds::Holds;
-use crate::http::{Answer, Http};
+use crate::holds::ProviderBackoffs;
+use crate::http::{ProviderClient, ProviderResponse};
 use crate::message::{Message, fit};
 use crate::oauth::{AccessToken, form};
 use crate::outcome::{NotSent, Sent};
-use crate::senders::Ports;
+use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_file, refuse};
 use config::SettingError;
 
@@ -50,15 +50,15 @@ const BUSY: Duration = Duration::from_mins(1);
 
 /// Sends to apps through Firebase.
 pub(crate) struct Fcm {
-    http: Http,
+    http: ProviderClient,
     url: String,
     account: Account,
     key: SigningKey,
     token: AccessToken,
     /// Whether any token of a device was accepted so far: then the settings name the right project.
     has_worked: AtomicBool,
-    holds: Holds,
-    ports: Ports,
+    holds: ProviderBackoffs,
+    ports: SenderDependencies,
 }
 
 /// A service account, as Google's console writes it into a file.
@@ -75,7 +75,7 @@ impl Fcm {
     /// Opens the channel if there is a key for it.
     pub(crate) fn open(
         settings: &Settings,
-        ports: &Ports,
+        ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Option<Self>, SettingError> {
         const FILE: &str = "fcm_key_file";
@@ -93,13 +93,13 @@ impl Fcm {
         let wrong = |error| refuse(FILE, format!("expected an RSA key: {error}"));
         let url = needed("fcm_url", &settings.fcm_url)?.trim_end_matches('/');
         Ok(Some(Self {
-            http: Http::new(ports, roots, None)?,
+            http: ProviderClient::new(ports, roots, None)?,
             url: format!("{url}/v1/projects/{}/messages:send", account.project_id),
             account,
             key: SigningKey::Rs256(key.map_err(wrong)?),
             token: AccessToken::default(),
             has_worked: AtomicBool::new(false),
-            holds: Holds::default(),
+            holds: ProviderBackoffs::default(),
             ports: ports.clone(),
         }))
     }
@@ -164,7 +164,7 @@ impl Fcm {
     }
 
     /// None if the access token is refused.
-    fn judge(&self, answer: &Answer) -> Option<Result<Sent, NotSent>> {
+    fn judge(&self, answer: &ProviderResponse) -> Option<Result<Sent, NotSent>> {
         let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let details = body["error"]["details"].as_array().map_or_default(Vec::as_slice);
         let code = details.iter().find_map(|it| it["errorCode"].as_str()).unwrap_or_default();

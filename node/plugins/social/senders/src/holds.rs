@@ -16,9 +16,9 @@ pub(crate) const PAUSE: Duration = Duration::from_mins(5);
 
 /// Until when services get nothing, by their names.
 #[derive(Debug, Default)]
-pub(crate) struct Holds(Shared<BTreeMap<String, Instant>>);
+pub(crate) struct ProviderBackoffs(Shared<BTreeMap<String, Instant>>);
 
-impl Holds {
+impl ProviderBackoffs {
     /// Whether the service may get something now.
     pub(crate) fn check(&self, service: &str) -> Result<(), NotSent> {
         let until = self.0.with(|holds| holds.get(service).copied());
@@ -59,7 +59,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn services_are_held_back_for_as_long_as_they_ask() {
-        let holds = Holds::default();
+        let holds = ProviderBackoffs::default();
         assert!(holds.hold("a", Duration::from_secs(7)));
         assert!(!holds.hold("a", Duration::from_secs(7)));
         assert_eq!(holds.check("b"), Ok(()));

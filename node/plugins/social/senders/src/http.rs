@@ -10,12 +10,12 @@ use http_body_util::{BodyExt, Collected, Full, Limited};
 use hyper::header::{HeaderMap, RETRY_AFTER};
 use hyper::{Request, StatusCode};
 use hyper_util::client::legacy::connect::{CaptureConnection, capture_connection};
-use outbound::{ConnectionPool, Egress, Forbidden, Guard, PoolOptions};
+use outbound::{ConnectionPool, Egress, EgressGuard, ForbiddenAddress, PoolOptions};
 use rustls::pki_types::CertificateDer;
 use tokio::time::timeout;
 
 use crate::outcome::NotSent;
-use crate::senders::Ports;
+use crate::senders::SenderDependencies;
 use crate::settings::trusting;
 use config::SettingError;
 
@@ -35,13 +35,13 @@ const GUARDED_IDLE_MAX: Duration = Duration::from_secs(90);
 const PING_PERIOD: Duration = Duration::from_secs(45);
 
 /// Sends requests to services.
-pub(crate) struct Http {
+pub(crate) struct ProviderClient {
     client: ConnectionPool<Full<Bytes>>,
-    ports: Ports,
+    ports: SenderDependencies,
 }
 
 /// What a service has answered.
-pub(crate) struct Answer {
+pub(crate) struct ProviderResponse {
     pub(crate) status: StatusCode,
     /// How long it wants to be left alone.
     pub(crate) retry_after: Option<Duration>,
@@ -49,12 +49,12 @@ pub(crate) struct Answer {
     connection: CaptureConnection,
 }
 
-impl Http {
+impl ProviderClient {
     /// A client that trusts these authorities besides the public ones. With a guard, it connects only where that permits.
     pub(crate) fn new(
-        ports: &Ports,
+        ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
-        guard: Option<Arc<Guard>>,
+        guard: Option<Arc<EgressGuard>>,
     ) -> Result<Self, SettingError> {
         let idle_max = if guard.is_some() { GUARDED_IDLE_MAX } else { IDLE_MAX };
         let (lookup, ping_period) = (Arc::clone(&ports.lookup), Some(PING_PERIOD));
@@ -65,7 +65,10 @@ impl Http {
     }
 
     /// Sends a request, and reads what is answered.
-    pub(crate) async fn send(&self, mut request: Request<Full<Bytes>>) -> Result<Answer, NotSent> {
+    pub(crate) async fn send(
+        &self,
+        mut request: Request<Full<Bytes>>,
+    ) -> Result<ProviderResponse, NotSent> {
         let connection = capture_connection(&mut request);
         let exchange = async {
             let (head, body) = self.client.request(request).await?.into_parts();
@@ -79,7 +82,7 @@ impl Http {
         match timeout(self.ports.deadline, exchange).await {
             Ok(Ok((head, body))) => {
                 let retry_after = retry_after(&head.headers, (self.ports.clock)().micros());
-                Ok(Answer { status: head.status, retry_after, body, connection })
+                Ok(ProviderResponse { status: head.status, retry_after, body, connection })
             }
             Ok(Err(error)) => Err(failure(&error)),
             Err(_elapsed) => {
@@ -90,7 +93,7 @@ impl Http {
     }
 }
 
-impl Answer {
+impl ProviderResponse {
     /// The next request gets another connection.
     pub(crate) fn abandon_connection(&self) {
         abandon(&self.connection);
@@ -102,7 +105,7 @@ impl Answer {
     }
 }
 
-impl fmt::Display for Answer {
+impl fmt::Display for ProviderResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         /// Enough for a sentence.
         const CHARS_MAX: usize = 200;
@@ -119,7 +122,7 @@ fn abandon(connection: &CaptureConnection) {
 }
 
 fn failure(error: &(dyn Error + 'static)) -> NotSent {
-    if error.is::<Forbidden>() {
+    if error.is::<ForbiddenAddress>() {
         return NotSent::Refused(error.to_string());
     }
     // The last cause is what a person wants to know.
@@ -132,7 +135,7 @@ fn retry_after(headers: &HeaderMap, now_micros: u64) -> Option<Duration> {
     outbound::retry_after(header, entity::Time(now_micros)).map(|it| it.min(RETRY_AFTER_MAX))
 }
 
-impl fmt::Debug for Http {
+impl fmt::Debug for ProviderClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Http")
     }

@@ -45,6 +45,6 @@ pub use message::Message;
 pub use outcome::{NotSent, Sent};
 pub use part::Notifications;
 pub use plugin::plugin;
-pub use senders::{Ports, Senders};
+pub use senders::{SenderDependencies, Senders};
 pub use settings::Settings;
 pub use social::notifications::api::{Address, Urgency};

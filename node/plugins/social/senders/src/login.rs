@@ -4,37 +4,37 @@ use config::SettingError;
 use lettre::transport::smtp::authentication::{Credentials, Mechanism};
 use rustls::pki_types::CertificateDer;
 
-use crate::http::Http;
+use crate::http::ProviderClient;
 use crate::oauth::{AccessToken, form};
 use crate::outcome::NotSent;
-use crate::senders::Ports;
+use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_line, refuse};
 
 /// A user of a relay.
-pub(crate) struct Login {
+pub(crate) struct SmtpLogin {
     user: String,
-    proof: Proof,
+    proof: SmtpCredentials,
 }
 
-enum Proof {
+enum SmtpCredentials {
     Password(String),
     OAuth(Box<OAuthClient>),
 }
 
 struct OAuthClient {
-    http: Http,
+    http: ProviderClient,
     url: String,
     /// The form that asks for a token.
     grant: String,
     token: AccessToken,
-    ports: Ports,
+    ports: SenderDependencies,
 }
 
-impl Login {
+impl SmtpLogin {
     /// The login that the settings name, if there is one.
     pub(crate) fn read(
         settings: &Settings,
-        ports: &Ports,
+        ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Option<Self>, SettingError> {
         let has_oauth =
@@ -44,9 +44,12 @@ impl Login {
         }
         let user = needed("mail_user", &settings.mail_user)?.to_owned();
         let proof = if has_oauth {
-            Proof::OAuth(Box::new(OAuthClient::read(settings, ports, roots)?))
+            SmtpCredentials::OAuth(Box::new(OAuthClient::read(settings, ports, roots)?))
         } else {
-            Proof::Password(read_line("mail_password_file", &settings.mail_password_file)?)
+            SmtpCredentials::Password(read_line(
+                "mail_password_file",
+                &settings.mail_password_file,
+            )?)
         };
         Ok(Some(Self { user, proof }))
     }
@@ -54,16 +57,16 @@ impl Login {
     /// The mechanisms that it can use, the best first.
     pub(crate) fn mechanisms(&self) -> &'static [Mechanism] {
         match self.proof {
-            Proof::Password(_) => &[Mechanism::Plain, Mechanism::Login],
-            Proof::OAuth(_) => &[Mechanism::Xoauth2],
+            SmtpCredentials::Password(_) => &[Mechanism::Plain, Mechanism::Login],
+            SmtpCredentials::OAuth(_) => &[Mechanism::Xoauth2],
         }
     }
 
     /// The password, or a current access token.
     pub(crate) async fn secret(&self) -> Result<String, NotSent> {
         match &self.proof {
-            Proof::Password(password) => Ok(password.clone()),
-            Proof::OAuth(client) => {
+            SmtpCredentials::Password(password) => Ok(password.clone()),
+            SmtpCredentials::OAuth(client) => {
                 let OAuthClient { http, url, grant, token, ports } = &**client;
                 token.get(http, url, (ports.clock)(), || Ok(grant.clone())).await
             }
@@ -76,7 +79,7 @@ impl Login {
 
     /// Notes that a secret was refused: the next login gets another access token.
     pub(crate) async fn forget(&self, secret: &str) {
-        if let Proof::OAuth(client) = &self.proof {
+        if let SmtpCredentials::OAuth(client) = &self.proof {
             client.token.forget(secret).await;
         }
     }
@@ -85,7 +88,7 @@ impl Login {
 impl OAuthClient {
     fn read(
         settings: &Settings,
-        ports: &Ports,
+        ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Self, SettingError> {
         let url = &settings.mail_oauth_token_url;
@@ -109,7 +112,7 @@ impl OAuthClient {
             ("refresh_token", &refresh_token),
             ("scope", &settings.mail_oauth_scope),
         ]);
-        let (http, token) = (Http::new(ports, roots, None)?, AccessToken::default());
+        let (http, token) = (ProviderClient::new(ports, roots, None)?, AccessToken::default());
         Ok(Self { http, url: url.clone(), grant, token, ports: ports.clone() })
     }
 }

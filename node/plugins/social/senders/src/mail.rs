@@ -11,11 +11,11 @@ use mail_builder::headers::url::URL;
 use mail_builder::mime::MimePart;
 use rustls::pki_types::CertificateDer;
 
-use crate::holds::Holds;
+use crate::holds::ProviderBackoffs;
 use crate::message::{Message, short_name};
 use crate::outcome::{NotSent, Sent};
-use crate::relay::Relay;
-use crate::senders::Ports;
+use crate::relay::SmtpRelay;
+use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, refuse};
 use config::SettingError;
 
@@ -27,11 +27,11 @@ const USER_BYTES_MAX: usize = 64;
 
 /// Sends mails through a relay.
 #[derive(Debug)]
-pub(crate) struct Mail {
-    relay: Arc<Relay>,
+pub(crate) struct MailSender {
+    relay: Arc<SmtpRelay>,
     from: Mailbox,
-    holds: Holds,
-    ports: Ports,
+    holds: ProviderBackoffs,
+    ports: SenderDependencies,
 }
 
 /// The sender of mails.
@@ -41,11 +41,11 @@ struct Mailbox {
     address: String,
 }
 
-impl Mail {
+impl MailSender {
     /// Opens the channel if there is a relay.
     pub(crate) fn open(
         settings: &Settings,
-        ports: &Ports,
+        ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Option<Self>, SettingError> {
         if settings.mail_relay.is_empty() {
@@ -55,8 +55,8 @@ impl Mail {
         let from = Mailbox::read(needed("mail_from", &settings.mail_from)?);
         let expected = || refuse("mail_from", "expected Name <name@example.com>");
         let from = from.ok_or_else(expected)?;
-        let relay = Relay::open(settings, &from.address, ports, roots)?;
-        let holds = Holds::default();
+        let relay = SmtpRelay::open(settings, &from.address, ports, roots)?;
+        let holds = ProviderBackoffs::default();
         Ok(Some(Self { relay, from, holds, ports: ports.clone() }))
     }
 

@@ -10,7 +10,7 @@ use hyper::header::CONTENT_TYPE;
 use serde::Deserialize;
 use tokio::sync::Mutex;
 
-use crate::http::Http;
+use crate::http::ProviderClient;
 use crate::outcome::NotSent;
 
 /// How long before its end an access token is replaced.
@@ -31,7 +31,7 @@ impl AccessToken {
     /// The token. If there is none that lasts, the endpoint at `url` is sent the form that `grant` makes.
     pub(crate) async fn get(
         &self,
-        http: &Http,
+        http: &ProviderClient,
         url: &str,
         now: Time,
         grant: impl FnOnce() -> Result<String, NotSent>,

@@ -13,7 +13,7 @@ use social::notifications::api::ResetByMail;
 
 use crate::settings::{SECTION, refuse};
 use crate::workers::workers;
-use crate::{Ports, Senders, Settings};
+use crate::{SenderDependencies, Senders, Settings};
 
 /// The notification channels of a node. It provides the [`Senders`].
 #[derive(Debug)]
@@ -45,7 +45,11 @@ impl Part for Notifications {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let context = node.gateway.client.router().peers().context().clone();
         let secret = self.web_push_secret.as_ref().unwrap_or(node.secret).derive("web push");
-        let senders = Senders::open(&self.settings, &secret, &Ports::machine(context, world::now))?;
+        let senders = Senders::open(
+            &self.settings,
+            &secret,
+            &SenderDependencies::machine(context, world::now),
+        )?;
         node.gateway.metrics.add(senders.attempts());
         node.workers.extend(workers(&senders, &node.gateway.driver));
 

@@ -17,10 +17,10 @@ use tasks::Shared;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::login::Login;
+use crate::login::SmtpLogin;
 use crate::outcome::{NotSent, Sent};
-use crate::replies::{Stage, consequence};
-use crate::senders::Ports;
+use crate::replies::{SmtpStage, consequence};
+use crate::senders::SenderDependencies;
 use crate::settings::{Settings, refuse};
 use crate::smtp::{Endpoint, Security, SmtpError, trusting};
 
@@ -34,9 +34,9 @@ const IDLE: Duration = Duration::from_secs(15);
 const CONTENT_STEPS: u32 = 4;
 
 /// A relay, and the connections to it.
-pub(crate) struct Relay {
+pub(crate) struct SmtpRelay {
     endpoint: Endpoint,
-    login: Option<Login>,
+    login: Option<SmtpLogin>,
     /// The address that mails come from.
     sender: String,
     /// How long each step may take.
@@ -45,12 +45,12 @@ pub(crate) struct Relay {
     idle: Shared<Vec<(Connection, Instant)>>,
 }
 
-impl Relay {
+impl SmtpRelay {
     /// The relay that the settings name, for mails from the address `sender`.
     pub(crate) fn open(
         settings: &Settings,
         sender: &str,
-        ports: &Ports,
+        ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Arc<Self>, SettingError> {
         let expected = || {
@@ -85,7 +85,7 @@ impl Relay {
         };
         let relay = Arc::new(Self {
             endpoint,
-            login: Login::read(settings, ports, roots)?,
+            login: SmtpLogin::read(settings, ports, roots)?,
             sender: sender.to_owned(),
             deadline: ports.deadline,
             permits: Semaphore::new(settings.mail_connections_max as usize),
@@ -106,9 +106,9 @@ impl Relay {
         }
         let option = if to.is_ascii() { "" } else { " SMTPUTF8" };
         let steps = [
-            (Stage::Sender, format!("MAIL FROM:<{}>{option}", self.sender)),
-            (Stage::Recipient, format!("RCPT TO:<{to}>")),
-            (Stage::Content, "DATA".to_owned()),
+            (SmtpStage::Sender, format!("MAIL FROM:<{}>{option}", self.sender)),
+            (SmtpStage::Recipient, format!("RCPT TO:<{to}>")),
+            (SmtpStage::Content, "DATA".to_owned()),
         ];
         for (stage, line) in steps {
             if let Err(error) = self.step(connection.command(format!("{line}\r\n"))).await {
@@ -123,7 +123,7 @@ impl Relay {
                 Ok(Sent)
             }
             Err(error @ SmtpError::Refused { .. }) => {
-                Err(self.fail(connection, &error, Stage::Content).await)
+                Err(self.fail(connection, &error, SmtpStage::Content).await)
             }
             Err(error) => Err(unknown(&error)),
         }
@@ -138,7 +138,7 @@ impl Relay {
             }
         }
         let connected = self.step(self.endpoint.connect()).await;
-        let failed = |error| consequence(&error, Stage::Connection, &self.sender);
+        let failed = |error| consequence(&error, SmtpStage::Connection, &self.sender);
         let Some(login) = &self.login else { return connected.map_err(failed) };
         let mut connection = connected.map_err(failed)?;
         match self.log_in(login, &mut connection).await {
@@ -150,7 +150,7 @@ impl Relay {
         }
     }
 
-    async fn log_in(&self, login: &Login, connection: &mut Connection) -> Result<(), NotSent> {
+    async fn log_in(&self, login: &SmtpLogin, connection: &mut Connection) -> Result<(), NotSent> {
         if !connection.is_encrypted() {
             let why = "the relay has no TLS; passwords and tokens are not sent without";
             return Err(NotSent::Misconfigured(why.to_owned()));
@@ -158,7 +158,7 @@ impl Relay {
         let secret = login.secret().await?;
         let credentials = login.credentials(&secret);
         let done = self.step(connection.auth(login.mechanisms(), &credentials)).await.map(drop);
-        let done = done.map_err(|error| consequence(&error, Stage::Connection, &self.sender));
+        let done = done.map_err(|error| consequence(&error, SmtpStage::Connection, &self.sender));
         if matches!(done, Err(NotSent::Misconfigured(_))) {
             login.forget(&secret).await;
         }
@@ -172,7 +172,12 @@ impl Relay {
     }
 
     /// Ends the transaction of a mail that has failed, and yields what that means for it.
-    async fn fail(&self, mut connection: Connection, error: &SmtpError, stage: Stage) -> NotSent {
+    async fn fail(
+        &self,
+        mut connection: Connection,
+        error: &SmtpError,
+        stage: SmtpStage,
+    ) -> NotSent {
         let outcome = consequence(error, stage, &self.sender);
         if !matches!(error, SmtpError::Refused { .. }) {
             return outcome;
@@ -198,7 +203,7 @@ impl Relay {
 }
 
 /// Closes the connections that have had nothing to do, for as long as there is the relay.
-async fn close_idle(relay: Weak<Relay>) {
+async fn close_idle(relay: Weak<SmtpRelay>) {
     loop {
         sleep(IDLE).await;
         let Some(relay) = relay.upgrade() else { return };
@@ -210,7 +215,7 @@ async fn close_idle(relay: Weak<Relay>) {
     }
 }
 
-impl fmt::Debug for Relay {
+impl fmt::Debug for SmtpRelay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Endpoint { host, port, .. } = &self.endpoint;
         f.debug_struct("Relay").field("host", host).field("port", port).finish_non_exhaustive()

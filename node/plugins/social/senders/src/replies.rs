@@ -28,7 +28,7 @@ const ALL_MAILS_PHRASES: [&str; 10] = [
 
 /// The last step of the dialogue with the relay.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Stage {
+pub(crate) enum SmtpStage {
     Connection,
     Sender,
     Recipient,
@@ -36,7 +36,7 @@ pub(crate) enum Stage {
 }
 
 /// What an error means for a mail of `sender`.
-pub(crate) fn consequence(error: &SmtpError, stage: Stage, sender: &str) -> NotSent {
+pub(crate) fn consequence(error: &SmtpError, stage: SmtpStage, sender: &str) -> NotSent {
     let why = error.to_string();
     let (code, text) = match error {
         SmtpError::Broken(_) => return NotSent::later(why),
@@ -53,16 +53,16 @@ pub(crate) fn consequence(error: &SmtpError, stage: Stage, sender: &str) -> NotS
         // 503: the relay has lost the thread.
         (..=499 | 503, _) => NotSent::later(why),
         // 530: it wants a login or TLS.
-        (530, _) | (_, Stage::Connection | Stage::Sender) => NotSent::Misconfigured(why),
+        (530, _) | (_, SmtpStage::Connection | SmtpStage::Sender) => NotSent::Misconfigured(why),
         _ if concerns_all => NotSent::Misconfigured(why),
-        (_, Stage::Recipient) if NO_MAILBOX.contains(&enhanced) => NotSent::Gone(why),
-        (_, Stage::Recipient | Stage::Content) => NotSent::Refused(why),
+        (_, SmtpStage::Recipient) if NO_MAILBOX.contains(&enhanced) => NotSent::Gone(why),
+        (_, SmtpStage::Recipient | SmtpStage::Content) => NotSent::Refused(why),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Stage::{Content, Recipient, Sender};
+    use super::SmtpStage::{Content, Recipient, Sender};
     use super::*;
 
     #[test]

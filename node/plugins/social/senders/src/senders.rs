@@ -12,7 +12,7 @@ use tasks::NodeContext;
 
 use crate::apns::Apns;
 use crate::fcm::Fcm;
-use crate::mail::Mail;
+use crate::mail::MailSender;
 use crate::message::Message;
 use crate::outcome::{NotSent, Sent};
 use crate::settings::{Settings, read_public_url, read_roots};
@@ -29,7 +29,7 @@ const DEADLINE: Duration = Duration::from_secs(20);
 
 /// External dependencies of the channels. Clones share state.
 #[derive(Clone)]
-pub struct Ports {
+pub struct SenderDependencies {
     /// The node whose tasks they are.
     pub context: NodeContext,
     /// Source of the current time.
@@ -42,21 +42,21 @@ pub struct Ports {
 
 /// Sends messages over all channels that have settings. Clones share state.
 #[derive(Clone, Debug)]
-pub struct Senders(Arc<Channels>);
+pub struct Senders(Arc<ConfiguredChannels>);
 
 #[derive(Debug)]
-struct Channels {
+struct ConfiguredChannels {
     public_url: String,
     web_push: WebPush,
     apns: Option<Apns>,
     fcm: Option<Fcm>,
-    mail: Option<Mail>,
+    mail: Option<MailSender>,
     sms: Option<Sms>,
     mail_connections: u32,
     attempts: IntCounterVec,
 }
 
-impl Ports {
+impl SenderDependencies {
     /// Those of this machine.
     pub fn machine(context: NodeContext, clock: impl Fn() -> Time + Send + Sync + 'static) -> Self {
         Self { context, clock: Arc::new(clock), lookup: system_lookup(), deadline: DEADLINE }
@@ -69,14 +69,18 @@ impl Senders {
     /// # Errors
     ///
     /// [`SettingError`] when a channel cannot work with its settings. One without any is off.
-    pub fn open(settings: &Settings, secret: &[u8], ports: &Ports) -> Result<Self, SettingError> {
+    pub fn open(
+        settings: &Settings,
+        secret: &[u8],
+        ports: &SenderDependencies,
+    ) -> Result<Self, SettingError> {
         let roots = read_roots(&settings.root_cert_file)?;
-        let channels = Channels {
+        let channels = ConfiguredChannels {
             public_url: read_public_url(&settings.public_url)?,
             web_push: WebPush::open(settings, secret, ports, &roots)?,
             apns: Apns::open(settings, ports, &roots)?,
             fcm: Fcm::open(settings, ports, &roots)?,
-            mail: Mail::open(settings, ports, &roots)?,
+            mail: MailSender::open(settings, ports, &roots)?,
             sms: Sms::open(settings, ports, &roots)?,
             mail_connections: settings.mail_connections_max.max(1),
             attempts: attempts(),
@@ -111,7 +115,7 @@ impl Senders {
 
     /// Whether a channel has settings.
     pub fn is_on(&self, channel: Channel) -> bool {
-        let Channels { apns, fcm, mail, sms, .. } = &*self.0;
+        let ConfiguredChannels { apns, fcm, mail, sms, .. } = &*self.0;
         match channel {
             Channel::WebPush => true,
             Channel::Apns => apns.is_some(),
@@ -142,7 +146,7 @@ impl Senders {
     }
 
     async fn attempt(&self, to: &Address, message: &Message, key: &str) -> Result<Sent, NotSent> {
-        let Channels { web_push, apns, fcm, mail, sms, .. } = &*self.0;
+        let ConfiguredChannels { web_push, apns, fcm, mail, sms, .. } = &*self.0;
         match to {
             Address::WebPush { endpoint, p256dh, auth } => {
                 web_push.send(endpoint, p256dh, auth, message).await
@@ -187,7 +191,7 @@ fn on<'a, T>(channel: Option<&'a T>, name: &str) -> Result<&'a T, NotSent> {
     channel.ok_or_else(off)
 }
 
-impl fmt::Debug for Ports {
+impl fmt::Debug for SenderDependencies {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Ports").field("deadline", &self.deadline).finish_non_exhaustive()
     }

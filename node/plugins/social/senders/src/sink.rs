@@ -24,7 +24,7 @@ use tasks::NodeContext;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 
-use outbound::Tasks;
+use outbound::NodeTaskExecutor;
 
 /// A service that listens. It ends with its node.
 #[derive(Clone, Debug)]
@@ -134,7 +134,9 @@ async fn serve(
     let (stream, answer) =
         (TokioIo::new(stream), move |request| respond(request, Arc::clone(&answer)));
     if is_http2 {
-        http2::Builder::new(Tasks(context)).serve_connection(stream, service_fn(answer)).await?;
+        http2::Builder::new(NodeTaskExecutor(context))
+            .serve_connection(stream, service_fn(answer))
+            .await?;
     } else {
         http1::Builder::new().serve_connection(stream, service_fn(answer)).await?;
     }

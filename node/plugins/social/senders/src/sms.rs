@@ -13,11 +13,11 @@ use ring::hmac;
 use rustls::pki_types::CertificateDer;
 use serde_json::json;
 
-use crate::holds::Holds;
-use crate::http::{Answer, Http};
+use crate::holds::ProviderBackoffs;
+use crate::http::{ProviderClient, ProviderResponse};
 use crate::message::{Message, short_name};
 use crate::outcome::{NotSent, Sent};
-use crate::senders::Ports;
+use crate::senders::SenderDependencies;
 use crate::settings::{Settings, needed, read_line, refuse};
 use config::SettingError;
 
@@ -35,18 +35,18 @@ const BUSY: Duration = Duration::from_secs(30);
 
 /// Sends to a webhook that passes messages on to phones.
 pub(crate) struct Sms {
-    http: Http,
+    http: ProviderClient,
     url: String,
     key: hmac::Key,
-    holds: Holds,
-    ports: Ports,
+    holds: ProviderBackoffs,
+    ports: SenderDependencies,
 }
 
 impl Sms {
     /// Opens the channel if there is a webhook.
     pub(crate) fn open(
         settings: &Settings,
-        ports: &Ports,
+        ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Option<Self>, SettingError> {
         const FILE: &str = "sms_secret_file";
@@ -60,10 +60,10 @@ impl Sms {
         let expected = "expected whsec_ and 24 to 64 random bytes as base64";
         let secret = secret.ok_or_else(|| refuse(FILE, expected))?;
         Ok(Some(Self {
-            http: Http::new(ports, roots, None)?,
+            http: ProviderClient::new(ports, roots, None)?,
             url: settings.sms_url.clone(),
             key: hmac::Key::new(hmac::HMAC_SHA256, &secret),
-            holds: Holds::default(),
+            holds: ProviderBackoffs::default(),
             ports: ports.clone(),
         }))
     }
@@ -92,7 +92,7 @@ impl Sms {
         self.judge(&answer)
     }
 
-    fn judge(&self, answer: &Answer) -> Result<Sent, NotSent> {
+    fn judge(&self, answer: &ProviderResponse) -> Result<Sent, NotSent> {
         match answer.status.as_u16() {
             200..=299 => Ok(Sent),
             400 | 413 => Err(NotSent::Refused(answer.to_string())),

@@ -13,15 +13,15 @@ use social::notifications::api::Urgency;
 
 use crate::encryption::{BrowserKeys, TEXT_BYTES_MAX};
 use crate::endpoint::read_endpoint;
-use crate::holds::Holds;
-use crate::http::{Answer, Http};
+use crate::holds::ProviderBackoffs;
+use crate::http::{ProviderClient, ProviderResponse};
 use crate::message::{Message, fit};
 use crate::outcome::{NotSent, Sent};
-use crate::senders::Ports;
+use crate::senders::SenderDependencies;
 use crate::settings::Settings;
 use crate::vapid::Vapid;
 use config::SettingError;
-use outbound::Guard;
+use outbound::EgressGuard;
 
 /// Longest time that push services keep a message: four weeks. Source: the documentation of FCM, which serves Chrome.
 const KEPT_MAX: Duration = Duration::from_hours(4 * 7 * 24);
@@ -37,25 +37,25 @@ const BUSY: Duration = Duration::from_mins(1);
 /// Sends to push services of browsers.
 #[derive(Debug)]
 pub(crate) struct WebPush {
-    http: Http,
-    guard: Arc<Guard>,
+    http: ProviderClient,
+    guard: Arc<EgressGuard>,
     vapid: Vapid,
-    holds: Holds,
-    ports: Ports,
+    holds: ProviderBackoffs,
+    ports: SenderDependencies,
 }
 
 impl WebPush {
     pub(crate) fn open(
         settings: &Settings,
         secret: &[u8],
-        ports: &Ports,
+        ports: &SenderDependencies,
         roots: &[CertificateDer<'static>],
     ) -> Result<Self, SettingError> {
-        let guard = Guard::new(&settings.allowed_networks);
+        let guard = EgressGuard::new(&settings.allowed_networks);
         let guard =
             Arc::new(guard.map_err(|why| crate::settings::refuse("allowed_networks", why))?);
-        let http = Http::new(ports, roots, Some(Arc::clone(&guard)))?;
-        let (vapid, holds) = (Vapid::new(settings, secret)?, Holds::default());
+        let http = ProviderClient::new(ports, roots, Some(Arc::clone(&guard)))?;
+        let (vapid, holds) = (Vapid::new(settings, secret)?, ProviderBackoffs::default());
         Ok(Self { http, guard, vapid, holds, ports: ports.clone() })
     }
 
@@ -105,7 +105,7 @@ impl WebPush {
     }
 
     /// Users choose push services: what one answers must not stop the others.
-    fn judge(&self, origin: &str, answer: &Answer) -> Result<Sent, NotSent> {
+    fn judge(&self, origin: &str, answer: &ProviderResponse) -> Result<Sent, NotSent> {
         match answer.status.as_u16() {
             200..=299 => Ok(Sent),
             404 | 410 => Err(NotSent::Gone(answer.to_string())),

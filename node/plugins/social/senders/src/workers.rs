@@ -6,14 +6,14 @@ use base::jobs::api::{Backoff, QueueSettings};
 use cluster::request::Trace;
 use entity::Caller;
 use entity::sealing::is_sealed;
-use gateway::driver::{Drive, Driver};
+use gateway::driver::{Driver, RequestScope};
 use gateway::job_runner::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask_recent, call};
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};
 use social::notifications::api::{
-    Address, Channel, Delivery, DispatcherId, Known, NoteDelivery, Outcome, People, Sendable,
-    TemplateBookId, compose, sendable,
+    Address, Channel, Delivery, DispatcherId, MessageContext, NoteDelivery, Outcome, People,
+    Sendable, TemplateBookId, compose, sendable,
 };
 use tokio::time::Instant;
 
@@ -177,7 +177,7 @@ async fn send(
     let templates = ask_recent(client, [(TemplateBookId::ONLY, delivery.templates())]).await;
     let templates = templates.map_err(NotSent::later)?.into_iter().flatten();
     let templates = templates.flat_map(|it| it.items).collect();
-    let known = Known { people, templates, origin: origin.to_owned() };
+    let known = MessageContext { people, templates, origin: origin.to_owned() };
     let message = Message::of(&delivery, compose(&delivery, &known));
     let sent = senders.send(&delivery.address, &message, key).await;
     if delivery.address.channel() == Channel::Mail { sent.map_err(for_users) } else { sent }
@@ -198,7 +198,7 @@ fn for_users(mut error: NotSent) -> NotSent {
 
 /// Reads the notifications of a delivery as its user may read them now: the job may have waited for hours.
 async fn current(delivery: &Delivery, driver: &Driver) -> Result<(Delivery, People), NotSent> {
-    let drive = Drive {
+    let drive = RequestScope {
         caller: Caller::Account(delivery.user.0),
         key: None,
         deadline: Instant::now() + READ_TIMEOUT,

@@ -39,12 +39,12 @@ struct Preview {
     description: Option<String>,
     /// The canonical path.
     path: String,
-    picture: Option<Picture>,
+    picture: Option<OpenGraphPicture>,
 }
 
 /// The picture of a preview, by its path.
 #[derive(Debug)]
-enum Picture {
+enum OpenGraphPicture {
     Avatar(String),
     Attached { path: String, description: Option<String> },
 }
@@ -111,7 +111,7 @@ impl Preview {
             title: display_name.map_or(format!("@{handle}"), |it| format!("{it} (@{handle})")),
             description: about,
             path: format!("/u/{handle}"),
-            picture: avatar.map(|it| Picture::Avatar(format!("/media/{user}/{it}/small"))),
+            picture: avatar.map(|it| OpenGraphPicture::Avatar(format!("/media/{user}/{it}/small"))),
         };
         let Some(post) = post else { return Ok(profile) };
 
@@ -129,8 +129,8 @@ impl Preview {
     fn tags(&self, site: &str, origin: &str) -> String {
         let (card, picture, alt) = match &self.picture {
             None => ("summary", None, None),
-            Some(Picture::Avatar(path)) => ("summary", Some(path), None),
-            Some(Picture::Attached { path, description }) => {
+            Some(OpenGraphPicture::Avatar(path)) => ("summary", Some(path), None),
+            Some(OpenGraphPicture::Attached { path, description }) => {
                 ("summary_large_image", Some(path), description.as_deref())
             }
         };
@@ -164,7 +164,7 @@ fn first_picture(
     of: PostRef,
     view: &PostView,
     cx: &mut Operating<'_>,
-) -> Result<Option<Picture>, Stop> {
+) -> Result<Option<OpenGraphPicture>, Stop> {
     let first = view.attachments.iter().find_map(|it| match it {
         Attachment::Files(files) => files.first(),
         Attachment::Poll(_) => None,
@@ -178,7 +178,7 @@ fn first_picture(
         let video = WatchedVideo::for_caller(video, FileAudience::Public, cx)?;
         video.address.map(|it| format!("{it}poster.jpg"))
     };
-    Ok(path.map(|path| Picture::Attached { path, description: first.description.clone() }))
+    Ok(path.map(|path| OpenGraphPicture::Attached { path, description: first.description.clone() }))
 }
 
 /// A user's text as one short line of HTML. Direction marks are removed: they would turn round what follows.

@@ -8,10 +8,10 @@ use redis::cmd;
 use serde_json::json;
 
 use crate::transfer::Error;
-use crate::transfer::import::{Options, admit, check};
-use crate::transfer::report::{Output, Report, library_name};
-use crate::transfer::server::{Kind, Server, milliseconds};
-use crate::transfer::source::{Batch, Source};
+use crate::transfer::import::{ImportOptions, admit, check};
+use crate::transfer::report::{PassReport, TransferOutput, library_name};
+use crate::transfer::server::{Server, ServerKind, milliseconds};
+use crate::transfer::source::{KeyBatch, KeySource};
 use crate::transfer::write::STAGING_PREFIX;
 
 /// How far the expiries of an old Redis may be off, in milliseconds: they are the sum of two replies.
@@ -22,10 +22,10 @@ const OLD_TOLERANCE_MS: u64 = 1_000;
 /// # Errors
 ///
 /// [`Error`]; success means that there is none.
-pub fn compare(source: &str, store: &str, to: &mut dyn Output) -> Result<(), Error> {
-    let (mut source, mut store) = (Source::open(source)?, Server::store(store)?);
+pub fn compare(source: &str, store: &str, to: &mut dyn TransferOutput) -> Result<(), Error> {
+    let (mut source, mut store) = (KeySource::open(source)?, Server::store(store)?);
     check(&mut source, &store.databases()?, to)?;
-    Comparison::run(&mut source, store, to)?.verdict(Options::default())
+    Comparison::run(&mut source, store, to)?.verdict(ImportOptions::default())
 }
 
 #[derive(Default)]
@@ -42,13 +42,13 @@ pub(crate) struct Comparison {
 
 impl Comparison {
     pub(crate) fn run(
-        source: &mut Source,
+        source: &mut KeySource,
         mut store: Server,
-        to: &mut dyn Output,
+        to: &mut dyn TransferOutput,
     ) -> Result<Self, Error> {
-        let (mut report, mut batch) = (Report::new(to, "comparing"), Batch::default());
+        let (mut report, mut batch) = (PassReport::new(to, "comparing"), KeyBatch::default());
         let (databases, libraries) = (store.databases()?, store.libraries()?);
-        let is_old = matches!(source, Source::Server(it) if it.kind == Kind::OldRedis);
+        let is_old = matches!(source, KeySource::Server(it) if it.kind == ServerKind::OldRedis);
         let mut it =
             Self { tolerance_ms: if is_old { OLD_TOLERANCE_MS } else { 0 }, ..Self::default() };
         source.visit(&mut report, |report, item| {
@@ -83,7 +83,7 @@ impl Comparison {
         Ok(it)
     }
 
-    pub(crate) fn verdict(&self, options: Options) -> Result<(), Error> {
+    pub(crate) fn verdict(&self, options: ImportOptions) -> Result<(), Error> {
         match self.differences + if options.skips_unsupported { 0 } else { self.unsupported } {
             0 => Ok(()),
             count => Err(Error::Differences(count)),
@@ -94,7 +94,7 @@ impl Comparison {
         &mut self,
         keys: Vec<(Key, Value)>,
         store: &mut Server,
-        report: &mut Report<'_>,
+        report: &mut PassReport<'_>,
     ) -> Result<(), Error> {
         let Some(database) = keys.first().map(|it| it.0.database) else { return Ok(()) };
         let names: Vec<_> = keys.iter().map(|it| it.0.name.clone()).collect();
@@ -147,7 +147,7 @@ impl Comparison {
 fn report_leftovers(
     store: &mut Server,
     database: u64,
-    report: &mut Report<'_>,
+    report: &mut PassReport<'_>,
 ) -> Result<(), Error> {
     store.scan_keys(database, STAGING_PREFIX, |_, names| {
         let mut keys = names.into_iter().map(|name| Key { database, name, expires_at: None });

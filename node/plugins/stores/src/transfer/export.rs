@@ -9,7 +9,7 @@ use rdb::{PADDED_LENGTHS, Value};
 use serde_json::json;
 
 use crate::transfer::Error;
-use crate::transfer::report::{Output, Report, key_name};
+use crate::transfer::report::{PassReport, TransferOutput, key_name};
 use crate::transfer::server::Server;
 
 /// Writes all keys and function libraries of the store at a URL into a new file.
@@ -17,7 +17,7 @@ use crate::transfer::server::Server;
 /// # Errors
 ///
 /// [`Error`]; there is no new file then.
-pub fn export(store: &str, path: &Path, to: &mut dyn Output) -> Result<(), Error> {
+pub fn export(store: &str, path: &Path, to: &mut dyn TransferOutput) -> Result<(), Error> {
     let failed = |it| Error::File(path.to_owned(), it);
     if path.try_exists().map_err(failed)? {
         return Err(failed(io::Error::other("it exists already; remove it or name another file")));
@@ -28,7 +28,7 @@ pub fn export(store: &str, path: &Path, to: &mut dyn Output) -> Result<(), Error
     file.try_lock()
         .map_err(|it| failed(io::Error::other(format!("another export writes it: {it}"))))?;
 
-    let mut report = Report::new(to, "exporting");
+    let mut report = PassReport::new(to, "exporting");
     match write(&mut store, &file, &mut report, failed) {
         Ok((text, json)) => {
             publish(&partial, path).map_err(failed).and_then(|()| report.entry(&text, &json))
@@ -45,7 +45,7 @@ fn publish(partial: &Path, path: &Path) -> io::Result<()> {
 fn write(
     store: &mut Server,
     file: &File,
-    report: &mut Report<'_>,
+    report: &mut PassReport<'_>,
     failed: impl Fn(io::Error) -> Error + Copy,
 ) -> Result<(String, serde_json::Value), Error> {
     let mut writer = file.set_len(0).and_then(|()| Writer::new(file)).map_err(failed)?;

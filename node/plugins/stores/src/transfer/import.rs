@@ -7,14 +7,14 @@ use rdb::file::{Item, Key};
 
 use crate::transfer::Error;
 use crate::transfer::compare::Comparison;
-use crate::transfer::report::{Output, Report, library_name};
+use crate::transfer::report::{PassReport, TransferOutput, library_name};
 use crate::transfer::server::Server;
-use crate::transfer::source::{Batch, Source};
-use crate::transfer::write::Writer;
+use crate::transfer::source::{KeyBatch, KeySource};
+use crate::transfer::write::KeyWriter;
 
 /// How an import treats obstacles.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Options {
+pub struct ImportOptions {
     /// Overwrites the keys and libraries that the store has already.
     pub replaces: bool,
     /// Goes on without the keys whose type or database the store does not have.
@@ -30,10 +30,10 @@ pub struct Options {
 pub fn import(
     source: &str,
     store: &str,
-    options: Options,
-    to: &mut dyn Output,
+    options: ImportOptions,
+    to: &mut dyn TransferOutput,
 ) -> Result<(), Error> {
-    let checked = Source::open(source).and_then(|mut source| {
+    let checked = KeySource::open(source).and_then(|mut source| {
         let mut store = Server::store(store)?;
         match check(&mut source, &store.databases()?, to)? {
             count @ 1.. if !options.skips_unsupported => Err(Error::Unsupported(count)),
@@ -41,7 +41,7 @@ pub fn import(
         }
     });
     let (mut source, mut store) = checked.map_err(|it| Error::NotStarted(it.into()))?;
-    copy(&mut source, Writer { store: &mut store, replaces: options.replaces }, to)
+    copy(&mut source, KeyWriter { store: &mut store, replaces: options.replaces }, to)
         .and_then(|()| Comparison::run(&mut source, store, to))
         .map_err(|it| Error::Interrupted(it.into()))?
         .verdict(options)
@@ -60,12 +60,12 @@ pub(crate) fn admit(item: Item, databases: &BTreeMap<u64, u64>) -> Item {
 
 /// Decodes the whole source. Reports what the store cannot hold, and counts such keys.
 pub(crate) fn check(
-    source: &mut Source,
+    source: &mut KeySource,
     databases: &BTreeMap<u64, u64>,
-    to: &mut dyn Output,
+    to: &mut dyn TransferOutput,
 ) -> Result<u64, Error> {
-    let (mut report, mut count) = (Report::new(to, "checking"), 0);
-    if let Source::Server(server) = source
+    let (mut report, mut count) = (PassReport::new(to, "checking"), 0);
+    if let KeySource::Server(server) = source
         && server.is_cluster()?
     {
         report.finding(
@@ -85,8 +85,12 @@ pub(crate) fn check(
     Ok(count)
 }
 
-fn copy(source: &mut Source, mut writer: Writer<'_>, to: &mut dyn Output) -> Result<(), Error> {
-    let (mut report, mut batch) = (Report::new(to, "copying"), Batch::default());
+fn copy(
+    source: &mut KeySource,
+    mut writer: KeyWriter<'_>,
+    to: &mut dyn TransferOutput,
+) -> Result<(), Error> {
+    let (mut report, mut batch) = (PassReport::new(to, "copying"), KeyBatch::default());
     let databases = writer.store.databases()?;
     source.visit(&mut report, |report, item| match admit(item, &databases) {
         Item::Key(key, value) => copy_keys(batch.push(key, value), &mut writer, report),
@@ -100,8 +104,8 @@ fn copy(source: &mut Source, mut writer: Writer<'_>, to: &mut dyn Output) -> Res
 
 fn copy_keys(
     keys: Vec<(Key, Value)>,
-    writer: &mut Writer<'_>,
-    report: &mut Report<'_>,
+    writer: &mut KeyWriter<'_>,
+    report: &mut PassReport<'_>,
 ) -> Result<(), Error> {
     let refused = writer.keys(keys)?;
     refused.iter().try_for_each(|(key, error)| report.key("refused", key, Some(error)))

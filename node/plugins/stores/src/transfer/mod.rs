@@ -20,5 +20,5 @@ mod write;
 pub use compare::compare;
 pub use error::Error;
 pub use export::export;
-pub use import::{Options, import};
-pub use report::{JsonLines, Output};
+pub use import::{ImportOptions, import};
+pub use report::{JsonLines, TransferOutput};

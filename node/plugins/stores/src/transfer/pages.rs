@@ -13,7 +13,7 @@ const PAGE_COUNT_MAX: usize = 1_024;
 
 /// The id of an entry of a stream, as commands spell it.
 #[derive(Clone, Copy)]
-pub(crate) struct Id(pub(crate) u128);
+pub(crate) struct StreamEntryId(pub(crate) u128);
 
 impl Server {
     pub(crate) fn read_pages(&mut self, key: &[u8]) -> Result<Option<Value>, Error> {
@@ -59,7 +59,7 @@ impl Server {
 
     fn stream(&mut self, key: &[u8]) -> Result<Stream, Error> {
         let entries = ranges(|done, count| {
-            let page: Vec<(Id, Vec<Vec<u8>>)> =
+            let page: Vec<(StreamEntryId, Vec<Vec<u8>>)> =
                 self.call(cmd("XRANGE").arg((key, after(done), "+", "COUNT", count)))?;
             Ok(page.into_iter().map(|(id, words)| (id.0, words)).collect())
         })?;
@@ -67,15 +67,15 @@ impl Server {
         let groups: Vec<Fields> = self.field(&about, "groups")?;
         Ok(Stream {
             entries,
-            last_id: self.field::<Id>(&about, "last-generated-id")?.0,
-            deleted_id: self.field::<Id>(&about, "max-deleted-entry-id")?.0,
+            last_id: self.field::<StreamEntryId>(&about, "last-generated-id")?.0,
+            deleted_id: self.field::<StreamEntryId>(&about, "max-deleted-entry-id")?.0,
             added: self.field(&about, "entries-added")?,
             groups: groups.iter().map(|it| self.group(key, it)).collect::<Result<_, _>>()?,
         })
     }
 
     fn group(&mut self, key: &[u8], about: &Fields) -> Result<(Vec<u8>, Group), Error> {
-        let (name, Id(last_id)) =
+        let (name, StreamEntryId(last_id)) =
             (self.field::<Vec<u8>>(about, "name")?, self.field(about, "last-delivered-id")?);
         let entries_read = self.field(about, "entries-read")?;
         let mut group = Group { last_id, entries_read, ..Group::default() };
@@ -85,7 +85,7 @@ impl Server {
         let pending = ranges(|done, count| {
             let call = cmd("XPENDING").arg((key, &name, after(done), "+", count)).take();
             let (time, page): (_, Vec<_>) = self.transaction(&[&cmd("TIME"), &call])?;
-            let delivery = |(Id(id), consumer, idle, count)| {
+            let delivery = |(StreamEntryId(id), consumer, idle, count)| {
                 (id, Delivery { consumer, at: milliseconds(time).saturating_sub(idle), count })
             };
             Ok(page.into_iter().map(delivery).collect())
@@ -129,16 +129,16 @@ fn ranges<T>(mut read: impl FnMut(&[T], usize) -> Result<Vec<T>, Error>) -> Resu
 
 /// The start of the range behind some entries.
 fn after<T>(done: &[(u128, T)]) -> String {
-    done.last().map_or("-".to_owned(), |it| format!("({}", Id(it.0)))
+    done.last().map_or("-".to_owned(), |it| format!("({}", StreamEntryId(it.0)))
 }
 
-impl fmt::Display for Id {
+impl fmt::Display for StreamEntryId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-{}", self.0 >> 64, self.0 & u128::from(u64::MAX))
     }
 }
 
-impl FromRedisValue for Id {
+impl FromRedisValue for StreamEntryId {
     fn from_redis_value(reply: Reply) -> Result<Self, ParsingError> {
         let text = String::from_redis_value(reply)?;
         let half = |it: &str| it.parse::<u64>().ok().map(u128::from);

@@ -5,7 +5,7 @@ use rdb::file::{Item, Key};
 use redis::{Cmd, Value as Reply, cmd};
 
 use crate::transfer::Error;
-use crate::transfer::server::{Fields, Kind, Server, milliseconds, refusal};
+use crate::transfer::server::{Fields, Server, ServerKind, milliseconds, refusal};
 use crate::transfer::source::{BATCH_BYTES, runs};
 
 /// Keys of one `SCAN`.
@@ -45,7 +45,7 @@ impl Server {
     }
 
     pub(crate) fn libraries(&mut self) -> Result<Vec<Vec<u8>>, Error> {
-        if self.kind == Kind::OldRedis {
+        if self.kind == ServerKind::OldRedis {
             return Ok(Vec::new());
         }
         let libraries: Vec<Fields> = self.call(cmd("FUNCTION").arg(("LIST", "WITHCODE")))?;
@@ -67,7 +67,7 @@ impl Server {
         let measured: Vec<(_, usize)> = names.iter().zip(sizes).collect();
         for run in runs(&measured, |it| it.1) {
             let keys = run.iter().map(|it| Key { database, name: it.0.clone(), expires_at: None });
-            let is_large = self.kind == Kind::Store && run[0].1 > BATCH_BYTES;
+            let is_large = self.kind == ServerKind::Store && run[0].1 > BATCH_BYTES;
             let items: Vec<_> = if is_large {
                 keys.map(|it| self.read_large(it)).collect::<Result<_, _>>()?
             } else {
@@ -84,7 +84,7 @@ impl Server {
         let item = |key| {
             let replies: Vec<_> = replies.by_ref().take(count).collect();
             // The size was an estimate.
-            let is_large = self.kind == Kind::Store && refusal(&replies[0]).is_some();
+            let is_large = self.kind == ServerKind::Store && refusal(&replies[0]).is_some();
             if is_large { self.read_large(key) } else { self.dumped(key, replies) }
         };
         keys.into_iter().map(item).collect()
@@ -93,8 +93,8 @@ impl Server {
     fn dump_calls(&self, key: &Key) -> Vec<Cmd> {
         let call = |name| cmd(name).arg(&key.name).take();
         match self.kind {
-            Kind::Store | Kind::Redis => vec![call("DUMP"), call("PEXPIRETIME")],
-            Kind::OldRedis => vec![call("DUMP"), call("PTTL"), cmd("TIME")],
+            ServerKind::Store | ServerKind::Redis => vec![call("DUMP"), call("PEXPIRETIME")],
+            ServerKind::OldRedis => vec![call("DUMP"), call("PTTL"), cmd("TIME")],
         }
     }
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::transfer::Error;
 
 /// Where a transfer reports its findings and its summary. Any writer takes them as text.
-pub trait Output {
+pub trait TransferOutput {
     /// Writes an entry in one of its two forms.
     ///
     /// # Errors
@@ -18,7 +18,7 @@ pub trait Output {
     fn write_entry(&mut self, text: &str, json: &Value) -> io::Result<()>;
 }
 
-impl<W: Write> Output for W {
+impl<W: Write> TransferOutput for W {
     fn write_entry(&mut self, text: &str, _: &Value) -> io::Result<()> {
         writeln!(self, "{text}")
     }
@@ -28,20 +28,20 @@ impl<W: Write> Output for W {
 #[derive(Debug)]
 pub struct JsonLines<W>(pub W);
 
-impl<W: Write> Output for JsonLines<W> {
+impl<W: Write> TransferOutput for JsonLines<W> {
     fn write_entry(&mut self, _: &str, json: &Value) -> io::Result<()> {
         writeln!(self.0, "{json}")
     }
 }
 
 /// The output of one pass over a source.
-pub(crate) struct Report<'a> {
-    to: &'a mut dyn Output,
+pub(crate) struct PassReport<'a> {
+    to: &'a mut dyn TransferOutput,
     pub(crate) bar: ProgressBar,
 }
 
-impl<'a> Report<'a> {
-    pub(crate) fn new(to: &'a mut dyn Output, activity: &'static str) -> Self {
+impl<'a> PassReport<'a> {
+    pub(crate) fn new(to: &'a mut dyn TransferOutput, activity: &'static str) -> Self {
         let style =
             ProgressStyle::with_template("{prefix:9} {wide_bar} {percent:>3} %, {eta} left");
         let bar = ProgressBar::no_length().with_style(style.expect("the template is right"));

@@ -33,11 +33,11 @@ pub(crate) struct Server {
     connection: Connection,
     address: String,
     database: u64,
-    pub(crate) kind: Kind,
+    pub(crate) kind: ServerKind,
 }
 
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) enum Kind {
+pub(crate) enum ServerKind {
     Store,
     Redis,
     /// Before 7.0: it has no functions, and tells no absolute expiry.
@@ -59,14 +59,14 @@ impl Server {
             it.set_write_timeout(Some(REPLY_TIMEOUT)).map(|()| it)
         });
         let connection = connection.map_err(|it| Error::Connection(address.clone(), it))?;
-        let mut server = Self { connection, address, database: 0, kind: Kind::Store };
+        let mut server = Self { connection, address, database: 0, kind: ServerKind::Store };
         server.call(&cmd("PING")).map(|()| server)
     }
 
     pub(crate) fn redis(url: &str) -> Result<Self, Error> {
         let mut server = Self::store(url)?;
         let is_old = server.info("server", "redis_version:")?.iter().any(|major| *major < 7);
-        Ok(Self { kind: if is_old { Kind::OldRedis } else { Kind::Redis }, ..server })
+        Ok(Self { kind: if is_old { ServerKind::OldRedis } else { ServerKind::Redis }, ..server })
     }
 
     /// The numbers that follow a prefix in the lines of a section of `INFO`.
@@ -79,8 +79,10 @@ impl Server {
     /// The count of keys in each database; of a store also in the empty ones.
     pub(crate) fn databases(&mut self) -> Result<BTreeMap<u64, u64>, Error> {
         let numbers = match self.kind {
-            Kind::Redis | Kind::OldRedis => self.info("keyspace", "db")?,
-            Kind::Store => (0..if self.is_cluster()? { 1 } else { STORE_DATABASES }).collect(),
+            ServerKind::Redis | ServerKind::OldRedis => self.info("keyspace", "db")?,
+            ServerKind::Store => {
+                (0..if self.is_cluster()? { 1 } else { STORE_DATABASES }).collect()
+            }
         };
         let count = |it| self.select(it).and_then(|()| Ok((it, self.call(&cmd("DBSIZE"))?)));
         numbers.into_iter().map(count).collect()

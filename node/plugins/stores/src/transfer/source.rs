@@ -8,7 +8,7 @@ use rdb::Value;
 use rdb::file::{Item, Key, Reader};
 
 use crate::transfer::Error;
-use crate::transfer::report::Report;
+use crate::transfer::report::PassReport;
 use crate::transfer::server::Server;
 
 /// Size of the calls that are sent together. A partition does this much in a small part of the time that it has for a reply.
@@ -17,19 +17,19 @@ pub(crate) const BATCH_BYTES: usize = 1 << 20;
 /// What an element counts besides its bytes, because it becomes a row.
 pub(crate) const ELEMENT_BYTES: usize = 256;
 
-pub(crate) enum Source {
+pub(crate) enum KeySource {
     File(PathBuf, BufReader<File>),
     Server(Box<Server>),
 }
 
 /// Keys of one database that are sent together.
 #[derive(Default)]
-pub(crate) struct Batch {
+pub(crate) struct KeyBatch {
     pub(crate) keys: Vec<(Key, Value)>,
     bytes: usize,
 }
 
-impl Source {
+impl KeySource {
     /// Opens a URL or a path.
     pub(crate) fn open(name: &str) -> Result<Self, Error> {
         if name.contains("://") {
@@ -46,8 +46,8 @@ impl Source {
     /// Visits all items, and shows the progress.
     pub(crate) fn visit(
         &mut self,
-        report: &mut Report<'_>,
-        mut visit: impl FnMut(&mut Report<'_>, Item) -> Result<(), Error>,
+        report: &mut PassReport<'_>,
+        mut visit: impl FnMut(&mut PassReport<'_>, Item) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let bar = report.bar.clone();
         let (path, file) = match self {
@@ -65,7 +65,7 @@ impl Source {
     }
 }
 
-impl Batch {
+impl KeyBatch {
     /// Adds a key. If that has to begin a new batch, yields the keys of the old one.
     pub(crate) fn push(&mut self, key: Key, value: Value) -> Vec<(Key, Value)> {
         let is_other = self.keys.last().is_some_and(|it| it.0.database != key.database);

@@ -5,20 +5,20 @@ use rdb::{Field, Stream, Value, payload};
 use redis::{Cmd, cmd};
 
 use crate::transfer::Error;
-use crate::transfer::pages::Id;
+use crate::transfer::pages::StreamEntryId;
 use crate::transfer::server::{Server, refusal};
 use crate::transfer::source::{BATCH_BYTES, runs, weight};
 
 /// Begins the name of a key that is being built. Its CRC-16 is 0, so the key stays in its hash slot.
 pub(crate) const STAGING_PREFIX: &[u8] = b"roost-import-2077:";
 
-pub(crate) struct Writer<'a> {
+pub(crate) struct KeyWriter<'a> {
     pub(crate) store: &'a mut Server,
     /// Whether what exists is overwritten, or else kept.
     pub(crate) replaces: bool,
 }
 
-impl Writer<'_> {
+impl KeyWriter<'_> {
     /// Writes keys of one database, and yields those that the store refuses, with its errors.
     pub(crate) fn keys(&mut self, keys: Vec<(Key, Value)>) -> Result<Vec<(Key, String)>, Error> {
         let (mut calls, mut small, mut refused) = (Vec::new(), Vec::new(), Vec::new());
@@ -116,10 +116,13 @@ impl Writer<'_> {
         self.store.call::<()>(cmd("RESTORE").arg((key, 0, payload::of(&groups), "REPLACE")))?;
         for run in runs(&stream.entries, |it| weight(&it.1)) {
             self.all(
-                run.iter().map(|it| cmd("XADD").arg((key, Id(it.0).to_string(), &it.1)).take()),
+                run.iter().map(|it| {
+                    cmd("XADD").arg((key, StreamEntryId(it.0).to_string(), &it.1)).take()
+                }),
             )?;
         }
-        let [last, deleted] = [stream.last_id, stream.deleted_id].map(|it| Id(it).to_string());
+        let [last, deleted] =
+            [stream.last_id, stream.deleted_id].map(|it| StreamEntryId(it).to_string());
         let words = (key, last, "ENTRIESADDED", stream.added, "MAXDELETEDID", deleted);
         self.store.call(cmd("XSETID").arg(words))
     }

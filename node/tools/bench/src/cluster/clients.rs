@@ -12,24 +12,24 @@ use runtime::client::Client;
 use tasks::NodeContext;
 use tokio::sync::mpsc::UnboundedSender;
 
-use super::tally::Tally;
+use super::tally::BenchCounters;
 use crate::counter::{Add, Counters, Look};
 
 /// What all clients have in common.
-pub(super) struct Crew {
+pub(super) struct ClusterClientState {
     /// Entities that commands go to.
     pub(super) entities: u64,
     /// How many clients there are.
     pub(super) clients: u64,
     /// What is counted.
-    pub(super) tally: Arc<Tally>,
+    pub(super) tally: Arc<BenchCounters>,
     /// Whether it is measured how long commands take.
     pub(super) is_measured: AtomicBool,
     /// Whether clients go context.
     pub(super) is_over: AtomicBool,
 }
 
-impl Crew {
+impl ClusterClientState {
     /// Sends one command after the other until the run ends. Reports the latency of each.
     pub(super) async fn work(
         self: Arc<Self>,

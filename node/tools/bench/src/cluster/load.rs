@@ -8,20 +8,20 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use boot::assembly::StartError;
-use boot::world::Used;
+use boot::world::TimeUsage;
 use cluster::request::Failure;
 use raft::timing::Timing;
 use tokio::sync::mpsc::unbounded_channel;
 
-use super::clients::Crew;
-use super::nodes::Nodes;
-use super::tally::{Counts, Tally};
+use super::clients::ClusterClientState;
+use super::nodes::InProcessNodes;
+use super::tally::{BenchCounters, CounterSnapshot};
 use crate::figure::{Figure, as_float};
-use crate::scratch::Scratch;
+use crate::scratch::BenchFolder;
 
 /// What is measured.
 #[derive(Clone, Debug)]
-pub struct Load {
+pub struct ClusterBenchConfig {
     /// How many nodes.
     pub nodes: u32,
     /// How many shards besides the meta group.
@@ -46,7 +46,7 @@ pub struct Load {
     pub folder: Option<PathBuf>,
 }
 
-impl Default for Load {
+impl Default for ClusterBenchConfig {
     fn default() -> Self {
         Self {
             nodes: 3,
@@ -96,16 +96,16 @@ const CALM_DOWN: Duration = Duration::from_secs(5);
 /// # Errors
 ///
 /// [`BenchError`]
-pub fn run(load: &Load) -> Result<Vec<Figure>, BenchError> {
+pub fn run(load: &ClusterBenchConfig) -> Result<Vec<Figure>, BenchError> {
     match &load.folder {
         Some(folder) => run_in(load, folder),
-        None => run_in(load, Scratch::new()?.path()),
+        None => run_in(load, BenchFolder::new()?.path()),
     }
 }
 
-fn run_in(load: &Load, folder: &Path) -> Result<Vec<Figure>, BenchError> {
-    let tally = Arc::new(Tally::default());
-    let nodes = Nodes::start(load, folder, &tally)?;
+fn run_in(load: &ClusterBenchConfig, folder: &Path) -> Result<Vec<Figure>, BenchError> {
+    let tally = Arc::new(BenchCounters::default());
+    let nodes = InProcessNodes::start(load, folder, &tally)?;
     nodes.found(load)?;
     let figures = if load.in_flight == 0 {
         sleep(CALM_DOWN);
@@ -118,19 +118,19 @@ fn run_in(load: &Load, folder: &Path) -> Result<Vec<Figure>, BenchError> {
 }
 
 /// What was used and done in a while.
-struct Spent {
-    used: Used,
-    counts: Counts,
+struct ResourceUsage {
+    used: TimeUsage,
+    counts: CounterSnapshot,
 }
 
-fn measure(load: &Load, tally: &Tally) -> Spent {
-    let before = (Used::by_process(), tally.counts());
+fn measure(load: &ClusterBenchConfig, tally: &BenchCounters) -> ResourceUsage {
+    let before = (TimeUsage::by_process(), tally.counts());
     sleep(load.duration);
-    let used = Used::by_process().since(before.0);
-    Spent { used, counts: tally.counts() - before.1 }
+    let used = TimeUsage::by_process().since(before.0);
+    ResourceUsage { used, counts: tally.counts() - before.1 }
 }
 
-impl Spent {
+impl ResourceUsage {
     fn rate(&self, count: u64) -> f64 {
         as_float(count) / self.used.wall.as_secs_f64()
     }
@@ -140,7 +140,7 @@ impl Spent {
     }
 }
 
-fn idle(nodes: &Nodes, spent: &Spent) -> Vec<Figure> {
+fn idle(nodes: &InProcessNodes, spent: &ResourceUsage) -> Vec<Figure> {
     let groups = nodes.clients[0].router().roster().assignments.len();
     vec![
         figure("groups", as_float(groups as u64), "1"),
@@ -150,8 +150,12 @@ fn idle(nodes: &Nodes, spent: &Spent) -> Vec<Figure> {
     ]
 }
 
-fn drive(load: &Load, nodes: &Nodes, tally: &Arc<Tally>) -> Vec<Figure> {
-    let crew = Arc::new(Crew {
+fn drive(
+    load: &ClusterBenchConfig,
+    nodes: &InProcessNodes,
+    tally: &Arc<BenchCounters>,
+) -> Vec<Figure> {
+    let crew = Arc::new(ClusterClientState {
         entities: load.entities,
         clients: load.in_flight,
         tally: Arc::clone(tally),
@@ -182,8 +186,8 @@ fn drive(load: &Load, nodes: &Nodes, tally: &Arc<Tally>) -> Vec<Figure> {
 }
 
 /// `lasted` says in order how long commands took.
-fn figures(load: &Load, spent: &Spent, lasted: &[Duration]) -> Vec<Figure> {
-    let Counts { commands, errors, messages, records, applies, syncs } = spent.counts;
+fn figures(load: &ClusterBenchConfig, spent: &ResourceUsage, lasted: &[Duration]) -> Vec<Figure> {
+    let CounterSnapshot { commands, errors, messages, records, applies, syncs } = spent.counts;
     let cpu_us = spent.used.cpu.as_secs_f64() * 1e6;
     let millis = |it: Duration| it.as_secs_f64() * 1e3;
     let total: f64 = lasted.iter().copied().map(millis).sum();

@@ -12,4 +12,4 @@ mod network;
 mod nodes;
 mod tally;
 
-pub use load::{BenchError, Load, run};
+pub use load::{BenchError, ClusterBenchConfig, run};

@@ -5,14 +5,16 @@ use std::net::{Ipv4Addr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use boot::assembly::{Connect, Line, Running, StartError, over_quic, say_nothing};
+use boot::assembly::{
+    AssembledNode, ConnectTransport, StartError, TransportConfig, over_quic, say_nothing,
+};
 use boot::world;
 use bytes::Bytes;
 use cluster::transport::{Lane, NodeId, Transport};
 use quic::identity::Authority;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
-use super::tally::Tally;
+use super::tally::BenchCounters;
 
 /// Most messages that wait between two nodes. More are dropped, as a network would.
 const MESSAGES_MAX: usize = 65_536;
@@ -21,15 +23,15 @@ const MESSAGES_MAX: usize = 65_536;
 const MESSAGES_TURN: usize = 256;
 
 /// A node's way to the others, and to itself.
-pub(super) struct Wires {
+pub(super) struct InProcessTransport {
     to: BTreeMap<NodeId, Sender<Bytes>>,
-    tally: Arc<Tally>,
+    tally: Arc<BenchCounters>,
 }
 
 /// The incoming channels of a node, by sender.
-pub(super) type Arrivals = Vec<(NodeId, Receiver<Bytes>)>;
+pub(super) type IncomingChannels = Vec<(NodeId, Receiver<Bytes>)>;
 
-impl Transport for Wires {
+impl Transport for InProcessTransport {
     fn send(&self, to: NodeId, _: Lane, message: Bytes) {
         self.tally.messages.fetch_add(1, Ordering::Relaxed);
         if let Some(wire) = self.to.get(&to)
@@ -41,7 +43,7 @@ impl Transport for Wires {
 }
 
 /// Connects all nodes with each other over QUIC, on sockets of this machine.
-pub(super) fn connect_by_quic(nodes: &[NodeId]) -> Result<Vec<Connect>, StartError> {
+pub(super) fn connect_by_quic(nodes: &[NodeId]) -> Result<Vec<ConnectTransport>, StartError> {
     let secret = [world::chance().to_le_bytes(), world::chance().to_le_bytes()].concat();
     let authority = Arc::new(Authority::of("bench", &secret)?);
     let (mut places, mut sockets) = (BTreeMap::new(), Vec::new());
@@ -56,14 +58,17 @@ pub(super) fn connect_by_quic(nodes: &[NodeId]) -> Result<Vec<Connect>, StartErr
         let addresses = Arc::new(move |node: NodeId| places.get(&node).cloned());
         let (authority, answer) = (Arc::clone(&authority), say_nothing());
         let (disk, is_member) = (node.0.into(), Arc::new(|_, _| true));
-        over_quic(Line { authority, node, disk, is_member, socket, addresses, answer })
+        over_quic(TransportConfig { authority, node, disk, is_member, socket, addresses, answer })
     };
     Ok(sockets.into_iter().map(connect).collect())
 }
 
 /// Connects all nodes with each other.
-pub(super) fn connect(nodes: &[NodeId], tally: &Arc<Tally>) -> Vec<(Wires, Arrivals)> {
-    let mut arrivals: Vec<Arrivals> = nodes.iter().map(|_| Vec::new()).collect();
+pub(super) fn connect(
+    nodes: &[NodeId],
+    tally: &Arc<BenchCounters>,
+) -> Vec<(InProcessTransport, IncomingChannels)> {
+    let mut arrivals: Vec<IncomingChannels> = nodes.iter().map(|_| Vec::new()).collect();
     let mut all = Vec::new();
     for from in nodes {
         let mut to = BTreeMap::new();
@@ -72,13 +77,13 @@ pub(super) fn connect(nodes: &[NodeId], tally: &Arc<Tally>) -> Vec<(Wires, Arriv
             to.insert(*node, sender);
             arrivals.push((*from, receiver));
         }
-        all.push(Wires { to, tally: Arc::clone(tally) });
+        all.push(InProcessTransport { to, tally: Arc::clone(tally) });
     }
     all.into_iter().zip(arrivals).collect()
 }
 
 /// Hands a node what comes to it, for as long as it runs.
-pub(super) fn deliver(running: &Running, arrivals: Arrivals) {
+pub(super) fn deliver(running: &AssembledNode, arrivals: IncomingChannels) {
     let _entered = running.handle().enter();
     for (from, mut receiver) in arrivals {
         let node = running.node().clone();

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
-use boot::assembly::{Connect, Plan, Room, Running, die};
-use cluster::executor::Knobs;
+use boot::assembly::{AssembledNode, AssemblyConfig, ConnectTransport, DiskLimits, die};
+use cluster::executor::ExecutorLimits;
 use cluster::meta::api::Found;
 use cluster::meta::homes::GroupCount;
 use cluster::meta::{Member, Meta, MetaKey, Metas, NodeRecord};
-use cluster::placement::{Candidate, place};
+use cluster::placement::{PlacementCandidate, place};
 use cluster::request::{Answer, RequestId};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
@@ -23,9 +23,9 @@ use runtime::client::Client;
 use wal::disk::DiskFolder;
 
 use super::clients::{counter, look};
-use super::load::{BenchError, Load};
+use super::load::{BenchError, ClusterBenchConfig};
 use super::network::{connect, connect_by_quic, deliver};
-use super::tally::{Counted, Tally};
+use super::tally::{BenchCounters, FsyncCountingFolder};
 use crate::counter::Counter;
 
 /// Attempts to found the cluster and to reach each shard; each is tried for ten seconds.
@@ -44,20 +44,21 @@ const COUNTERS_TRIED: u64 = 1 << 16;
 const REPLACE_AFTER: Duration = Duration::from_hours(24);
 
 /// The nodes, with a client at each.
-pub(super) struct Nodes {
-    pub(super) running: Vec<Running>,
+pub(super) struct InProcessNodes {
+    pub(super) running: Vec<AssembledNode>,
     pub(super) clients: Vec<Client>,
 }
 
-impl Nodes {
+impl InProcessNodes {
     /// Starts nodes in folders of their own.
     pub(super) fn start(
-        load: &Load,
+        load: &ClusterBenchConfig,
         folder: &Path,
-        tally: &Arc<Tally>,
+        tally: &Arc<BenchCounters>,
     ) -> Result<Self, BenchError> {
         let nodes: Vec<_> = (1..=load.nodes).map(NodeId).collect();
-        let candidates: Vec<_> = nodes.iter().map(|it| Candidate::new(*it, "", 100)).collect();
+        let candidates: Vec<_> =
+            nodes.iter().map(|it| PlacementCandidate::new(*it, "", 100)).collect();
         let founders = place(META, &candidates, usize::from(load.copies));
         let founders: Vec<_> = founders.iter().map(|it| Member { node: it.0, life: 1 }).collect();
         let mut registry = Registry::default();
@@ -69,11 +70,11 @@ impl Nodes {
         let mut by_quic = if load.is_quic { connect_by_quic(&nodes)? } else { Vec::new() };
         by_quic.reverse();
         for (node, (wires, arrivals)) in nodes.iter().zip(connect(&nodes, tally)) {
-            let through_queues: Connect = Box::new(move |_, _| Ok(Arc::new(wires)));
+            let through_queues: ConnectTransport = Box::new(move |_, _| Ok(Arc::new(wires)));
             let folder = folder.join(format!("node-{}", node.0));
             let counting = Arc::clone(tally);
             let watching = Arc::clone(tally);
-            let plan = Plan {
+            let plan = AssemblyConfig {
                 node: *node,
                 name: format!("n{}", node.0),
                 founders: founders.clone(),
@@ -81,30 +82,30 @@ impl Nodes {
                 folder,
                 log: Box::new(move |path| {
                     let folder = DiskFolder::open(path, 0)?;
-                    Ok(Arc::new(Counted { folder, tally: counting }))
+                    Ok(Arc::new(FsyncCountingFolder { folder, tally: counting }))
                 }),
                 engine: engine_fjall::Options::default(),
                 fdb: None,
                 threads: load.threads,
                 connect: by_quic.pop().unwrap_or(through_queues),
                 registry: Arc::clone(&registry),
-                knobs: Knobs::default(),
+                knobs: ExecutorLimits::default(),
                 timing: load.timing,
                 replace_after: REPLACE_AFTER,
-                room: Room::default(),
+                room: DiskLimits::default(),
                 watch: Arc::new(move |changed| watching.changed(changed)),
                 on_failure: Arc::new(die),
             };
-            let started = Running::start(plan)?;
+            let started = AssembledNode::start(plan)?;
             deliver(&started, arrivals);
             running.push(started);
         }
-        let clients = running.iter().map(Running::client).collect();
+        let clients = running.iter().map(AssembledNode::client).collect();
         Ok(Self { running, clients })
     }
 
     /// Makes them a cluster, and waits until every shard answers through every node.
-    pub(super) fn found(&self, load: &Load) -> Result<(), BenchError> {
+    pub(super) fn found(&self, load: &ClusterBenchConfig) -> Result<(), BenchError> {
         self.ask(0, META, |client| {
             let (key, request) = found(load);
             Box::pin(async move { client.command(Caller::Operator, Some(key), request).await })
@@ -158,7 +159,7 @@ impl Nodes {
     }
 
     /// Waits until every shard is led where it is to be, if that comes about.
-    fn settle(&self, load: &Load) {
+    fn settle(&self, load: &ClusterBenchConfig) {
         let shards = || (0..load.shards).map(ShardId).chain([META]);
         for _ in 0..SETTLE_MAX.as_millis() / SETTLE_PAUSE.as_millis() {
             if shards().all(|shard| self.is_settled(shard)) {
@@ -180,11 +181,11 @@ impl Nodes {
     /// Ends all of them.
     pub(super) fn stop(self) {
         drop(self.clients);
-        self.running.into_iter().for_each(Running::stop);
+        self.running.into_iter().for_each(AssembledNode::stop);
     }
 }
 
-fn found(load: &Load) -> (RequestId, Request) {
+fn found(load: &ClusterBenchConfig) -> (RequestId, Request) {
     let node = |number: u32| NodeRecord {
         name: format!("n{number}"),
         disk: u128::from(number),

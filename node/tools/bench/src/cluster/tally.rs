@@ -5,12 +5,12 @@ use std::ops::Sub;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raft::machine::Changed;
+use raft::machine::AppliedChange;
 use wal::folder::{File, Folder};
 
 /// Counters of all nodes together.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct BenchCounters {
     pub(super) commands: AtomicU64,
     pub(super) errors: AtomicU64,
     pub(super) messages: AtomicU64,
@@ -21,7 +21,7 @@ pub(super) struct Tally {
 
 /// What the counters say at one moment, or between two.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Counts {
+pub(super) struct CounterSnapshot {
     pub(super) commands: u64,
     pub(super) errors: u64,
     pub(super) messages: u64,
@@ -32,11 +32,11 @@ pub(super) struct Counts {
     pub(super) syncs: u64,
 }
 
-impl Tally {
+impl BenchCounters {
     /// What they say now.
-    pub(super) fn counts(&self) -> Counts {
+    pub(super) fn counts(&self) -> CounterSnapshot {
         let read = |it: &AtomicU64| it.load(Ordering::Relaxed);
-        Counts {
+        CounterSnapshot {
             commands: read(&self.commands),
             errors: read(&self.errors),
             messages: read(&self.messages),
@@ -47,7 +47,7 @@ impl Tally {
     }
 
     /// Counts the records of a change.
-    pub(super) fn changed(&self, changed: &Changed<'_>) {
+    pub(super) fn changed(&self, changed: &AppliedChange<'_>) {
         let steps = changed.steps.unwrap_or_default();
         let records = steps.iter().filter(|it| it.record.is_some()).count();
         self.records.fetch_add(records as u64, Ordering::Relaxed);
@@ -55,7 +55,7 @@ impl Tally {
     }
 }
 
-impl Sub for Counts {
+impl Sub for CounterSnapshot {
     type Output = Self;
 
     fn sub(self, before: Self) -> Self {
@@ -71,17 +71,17 @@ impl Sub for Counts {
 }
 
 /// A folder whose fsyncs are counted.
-pub(super) struct Counted<F> {
+pub(super) struct FsyncCountingFolder<F> {
     pub(super) folder: F,
-    pub(super) tally: Arc<Tally>,
+    pub(super) tally: Arc<BenchCounters>,
 }
 
 struct CountedFile {
     file: Box<dyn File>,
-    tally: Arc<Tally>,
+    tally: Arc<BenchCounters>,
 }
 
-impl<F: Folder> Folder for Counted<F> {
+impl<F: Folder> Folder for FsyncCountingFolder<F> {
     fn names(&self) -> io::Result<Vec<String>> {
         self.folder.names()
     }

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::Args;
-use client::access::{Access, AccessError, Role, read_authorities, read_token};
+use client::access::{AccessError, ClusterAccess, LoginRole, read_authorities, read_token};
 use serde_json::Value;
 
 use super::graph::Graph;
@@ -116,11 +116,11 @@ impl Import {
     }
 
     /// The login, if it applies. Scripts rely on an import to an `http://` address being anonymous.
-    fn login(&self) -> Result<Option<Access>, AccessError> {
+    fn login(&self) -> Result<Option<ClusterAccess>, AccessError> {
         if self.token_file.is_some() || !self.to.iter().all(|it| it.starts_with("https://")) {
             return Ok(None);
         }
-        match Access::find(Role::Operator, &self.to, self.ca_file.as_deref(), None) {
+        match ClusterAccess::find(LoginRole::Operator, &self.to, self.ca_file.as_deref(), None) {
             Err(AccessError::Missing(_) | AccessError::Elsewhere(..)) if !self.to.is_empty() => {
                 Ok(None)
             }

@@ -8,10 +8,10 @@ use futures::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::reader::{Reader, Received, Urls, Voice};
-use super::target::{Cluster, ServedError};
+use super::reader::{ChannelSubscriber, NodeUrls, PublishHandle, ReceivedPosts};
+use super::target::{ServedError, TargetCluster};
 use crate::import::Account;
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// How many are opened at the same time, on one node.
 const OPENING: usize = 64;
@@ -23,19 +23,19 @@ const REST_MAX: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Sockets that follow channels.
-pub(super) struct Audience {
-    readers: JoinSet<Received>,
+pub(super) struct SubscriberPool {
+    readers: JoinSet<ReceivedPosts>,
     received: Arc<AtomicU64>,
-    voices: Vec<Voice>,
+    voices: Vec<PublishHandle>,
 }
 
-impl Audience {
+impl SubscriberPool {
     /// Opens a socket for each of these people, that follows a channel.
     pub(super) async fn open(
-        cluster: &Cluster,
+        cluster: &TargetCluster,
         people: &[Account],
         channel: impl Fn(&Account) -> String,
-        progress: &Progress,
+        progress: &BenchProgress,
     ) -> Result<Self, ServedError> {
         let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
         Self::open_at(&urls, None, people, channel, progress).await
@@ -44,22 +44,25 @@ impl Audience {
     /// Opens the sockets on the nodes at `urls`. With `resume_at`, one that ends resumes on one of those nodes.
     pub(super) async fn open_at(
         urls: &[String],
-        resume_at: Option<&Urls>,
+        resume_at: Option<&NodeUrls>,
         people: &[Account],
         channel: impl Fn(&Account) -> String,
-        progress: &Progress,
+        progress: &BenchProgress,
     ) -> Result<Self, ServedError> {
         progress.begin_items("opening sockets", people.len() as u64);
         let (received, voices) = (Arc::default(), Vec::new());
         let mut audience = Self { readers: JoinSet::new(), received, voices };
         for (some, url) in people.chunks(OPENING).zip(urls.iter().cycle()) {
-            let opening = some.iter().map(|it| {
-                let channel = channel(it);
-                async move { Reader::open(url, &it.token, channel, resume_at.cloned()).await }
-            });
+            let opening =
+                some.iter().map(|it| {
+                    let channel = channel(it);
+                    async move {
+                        ChannelSubscriber::open(url, &it.token, channel, resume_at.cloned()).await
+                    }
+                });
             for reader in join_all(opening).await {
                 let reader = reader.map_err(ServedError::Other)?;
-                let (voice, said) = Voice::new();
+                let (voice, said) = PublishHandle::new();
                 audience.voices.push(voice);
                 audience.readers.spawn(reader.read(Arc::clone(&audience.received), said));
                 progress.advance();
@@ -82,12 +85,12 @@ impl Audience {
     }
 
     /// Publishes on the socket of each, in their order.
-    pub(super) fn voices(&self) -> &[Voice] {
+    pub(super) fn voices(&self) -> &[PublishHandle] {
         &self.voices
     }
 
-    /// Closes all sockets, once every other `Voice` is dropped; returns what each has received.
-    pub(super) async fn leave(self) -> Vec<Received> {
+    /// Closes all sockets, once every other `PublishHandle` is dropped; returns what each has received.
+    pub(super) async fn leave(self) -> Vec<ReceivedPosts> {
         drop(self.voices);
         self.readers.join_all().await
     }

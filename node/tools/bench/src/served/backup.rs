@@ -7,16 +7,16 @@ use client::api::Api;
 use tokio::sync::watch;
 
 use super::files::parts;
-use super::nodes::Nodes;
-use super::operator::Operator;
-use super::phases::Phases;
+use super::nodes::NodeEndpoints;
+use super::operator::BenchOperatorClient;
+use super::phases::PhasedWriters;
 use super::restart::fill;
 use super::spawned::stop;
 use super::target::{ServedError, Target, register};
 use super::tus;
 use crate::figure::Figure;
-use crate::progress::Progress;
-use crate::scratch::Scratch;
+use crate::progress::BenchProgress;
+use crate::scratch::BenchFolder;
 
 /// Stores rows and a file. Then, in each round, makes a full backup and has a new node join, while clients write as fast as
 /// they are answered.
@@ -48,29 +48,30 @@ pub(crate) struct Backup {
 
 impl Backup {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         // As many groups as four nodes have. Else shards would migrate after each join and removal, far into the next round.
         let target = self.target.with_variable("ROOST_SETTINGS", "shards.groups=4");
         let (cluster, mut spawned) = target.spawn("nodes are added to it", progress).await?;
         let (url, token) = (&spawned.urls()[0], &cluster.token);
-        let nodes = Nodes { token: token.clone(), urls: watch::channel(spawned.urls()).1 };
+        let nodes = NodeEndpoints { token: token.clone(), urls: watch::channel(spawned.urls()).1 };
         fill(&nodes, self.rows << 20, progress).await?;
         progress.begin("uploading a file");
         let owner = register(&Api::new(url)?, &cluster).await?;
         let uploaded = tus::upload(url, &owner, self.blobs << 20, parts(self.blobs)).await;
         uploaded.map_err(|error| ServedError::Other(error.to_string()))?;
 
-        let (operator, calm) = (Operator::new(url, token)?, Duration::from_secs(self.seconds));
-        let mut phases = Phases::start(&cluster, None, self.in_flight, progress).await;
+        let (operator, calm) =
+            (BenchOperatorClient::new(url, token)?, Duration::from_secs(self.seconds));
+        let mut phases = PhasedWriters::start(&cluster, None, self.in_flight, progress).await;
         for round in 1..=self.rounds {
             progress.within(format!("round {round} of {}: ", self.rounds));
-            let (target, name) = (Scratch::new()?, format!("new{round}"));
+            let (target, name) = (BenchFolder::new()?, format!("new{round}"));
             phases.calm(calm).await;
             phases.during("backup", operator.back_up(target.path())).await?;
             phases.calm(calm).await;
             let join = async {
                 let (process, url) = spawned.join(&name).await?;
-                Operator::new(&url, token)?.rebalanced(&name).await?;
+                BenchOperatorClient::new(&url, token)?.rebalanced(&name).await?;
                 Ok(process)
             };
             let process = phases.during("join", join).await?;

@@ -5,16 +5,16 @@ use std::time::Duration;
 use boot::world;
 use clap::{Args, ValueEnum};
 
-use super::audience::Audience;
-use super::publishing::{Author, Publishing, people};
-use super::target::{Cluster, ServedError, Target};
+use super::audience::SubscriberPool;
+use super::publishing::{BenchPublisher, PublishingOptions, people};
+use super::target::{ServedError, Target, TargetCluster};
 use crate::figure::Figure;
 use crate::import::{Account, Graph};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Concurrent publishers, each sending one post after the other: enough to publish posts when they
 /// are due.
-const IN_FLIGHT: u64 = 16;
+const BROADCAST_IN_FLIGHT: u64 = 16;
 
 /// Opens sockets on all nodes that get whatever one author publishes, and publishes at fixed times.
 #[derive(Args, Clone, Debug)]
@@ -52,8 +52,8 @@ impl By {
     pub(super) async fn people(
         self,
         count: u16,
-        cluster: &Cluster,
-        progress: &Progress,
+        cluster: &TargetCluster,
+        progress: &BenchProgress,
     ) -> Result<(Account, Vec<Account>), ServedError> {
         // The first one is the author.
         let follows = match self {
@@ -76,23 +76,24 @@ impl By {
 
 impl Broadcast {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
         let (author, people) = self.by.people(self.subscribers, &cluster, progress).await?;
         let feed = |of: &Account| By::Followers.channel(&author, of);
         let channel = |of: &Account| self.by.channel(&author, of);
-        let alone = Audience::open(&cluster, std::slice::from_ref(&author), feed, progress).await?;
+        let alone =
+            SubscriberPool::open(&cluster, std::slice::from_ref(&author), feed, progress).await?;
         let voice = alone.voices()[0].clone();
-        let audience = Audience::open(&cluster, &people, channel, progress).await?;
-        let publishing = Publishing {
+        let audience = SubscriberPool::open(&cluster, &people, channel, progress).await?;
+        let publishing = PublishingOptions {
             bench: "broadcast",
             case: "",
             rate: Some(self.rate),
-            in_flight: IN_FLIGHT,
+            in_flight: BROADCAST_IN_FLIGHT,
             duration: Duration::from_secs(self.seconds),
         };
-        let authors = vec![Author { voice, reach: self.subscribers.into() }];
+        let authors = vec![BenchPublisher { voice, reach: self.subscribers.into() }];
         publishing.measure(&cluster, authors, audience, progress).await
     }
 }

@@ -10,15 +10,15 @@ use futures::{StreamExt, TryStreamExt, stream};
 use hyper::Method;
 use serde_json::{Value, json};
 
-use super::audience::Audience;
-use super::publishing::{Author, Publishing, people};
+use super::audience::SubscriberPool;
+use super::publishing::{BenchPublisher, PublishingOptions, people};
 use super::target::{ServedError, Target};
 use crate::figure::Figure;
 use crate::import::{Account, Graph};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Requests under way: enough for messages to be sent when they are due.
-const IN_FLIGHT: u8 = 128;
+const CHAT_IN_FLIGHT: u8 = 128;
 
 /// Gives each member of some conversations a socket, and has members send messages at fixed times.
 #[derive(Args, Clone, Debug)]
@@ -45,14 +45,14 @@ pub(crate) struct Chat {
 
 /// A conversation with all its members.
 #[derive(Clone, serde::Deserialize)]
-pub(super) struct Room {
+pub(super) struct BenchConversation {
     pub(super) conversation: String,
     is_large: bool,
 }
 
 impl Chat {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
         let reach = u64::from(self.members);
@@ -68,18 +68,20 @@ impl Chat {
             rooms.extend(members.iter().map(|it| (&it.user, room.clone())));
         }
         let channel = |of: &Account| match &rooms[&of.user] {
-            Room { conversation, is_large: true } => format!("conversation:{conversation}"),
-            Room { is_large: false, .. } => format!("chat:{}", of.user),
+            BenchConversation { conversation, is_large: true } => {
+                format!("conversation:{conversation}")
+            }
+            BenchConversation { is_large: false, .. } => format!("chat:{}", of.user),
         };
-        let audience = Audience::open(&cluster, &people, channel, progress).await?;
+        let audience = SubscriberPool::open(&cluster, &people, channel, progress).await?;
         let voices = audience.voices().iter().zip(&people);
         let voices = voices.map(|(voice, of)| voice.in_conversation(&rooms[&of.user].conversation));
-        let authors = voices.map(|voice| Author { voice, reach }).collect();
-        let publishing = Publishing {
+        let authors = voices.map(|voice| BenchPublisher { voice, reach }).collect();
+        let publishing = PublishingOptions {
             bench: "chat",
             case: "",
             rate: Some(self.rate),
-            in_flight: IN_FLIGHT.into(),
+            in_flight: CHAT_IN_FLIGHT.into(),
             duration: Duration::from_secs(self.seconds),
         };
         publishing.measure(&cluster, authors, audience, progress).await
@@ -90,7 +92,7 @@ impl Chat {
 pub(super) async fn gather(
     urls: &[String],
     members: &[Account],
-) -> Result<Room, Box<dyn std::error::Error>> {
+) -> Result<BenchConversation, Box<dyn std::error::Error>> {
     let api = Api::any(urls)?;
     let send = async |by: &Account, method, path: &str, body| -> Result<Value, ApiError> {
         let (token, key) = (Some(by.token.clone()), format!("bench-{}", world::chance()));
@@ -102,6 +104,9 @@ pub(super) async fn gather(
     let (path, join) =
         (format!("/v2/conversations/{id}"), format!("/v2/conversations/{id}/members"));
     let joined = async |it| send(it, Method::POST, &join, Some(json!({}))).await.map(drop);
-    stream::iter(members).map(Ok).try_for_each_concurrent(usize::from(IN_FLIGHT), joined).await?;
+    stream::iter(members)
+        .map(Ok)
+        .try_for_each_concurrent(usize::from(CHAT_IN_FLIGHT), joined)
+        .await?;
     Ok(serde_json::from_value(send(owner, Method::GET, &path, None).await?)?)
 }

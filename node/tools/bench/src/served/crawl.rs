@@ -20,11 +20,11 @@ use tokio::process::Command;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::operator::Operator;
+use super::operator::BenchOperatorClient;
 use super::program::locate;
 use super::target::{ServedError, Target};
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Size of a page, in bytes.
 const PAGE_BYTES: usize = 20_000;
@@ -74,7 +74,7 @@ pub(crate) struct Crawl {
 
 /// What the hosts have seen.
 #[derive(Default)]
-struct Visits {
+struct CrawlVisits {
     requests: u64,
     latest: BTreeMap<usize, Instant>,
     gap_min: Option<Duration>,
@@ -82,16 +82,16 @@ struct Visits {
 
 impl Crawl {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let target =
             self.target.with_variable("ROOST_CRAWLER", "{allowed_networks = '127.0.61.0/24'}");
         let (cluster, spawned) =
             target.spawn("it has to allow loopback addresses", progress).await?;
-        let visits = Arc::new(Shared::<Visits>::default());
+        let visits = Arc::new(Shared::<CrawlVisits>::default());
         let (seeds, _servers) = self.serve(&visits).await?;
 
         progress.begin(format!("crawling {} pages", self.pages));
-        let operator = Operator::new(&spawned.urls()[0], &cluster.token)?;
+        let operator = BenchOperatorClient::new(&spawned.urls()[0], &cluster.token)?;
         let settings = json!({ "seeds": seeds, "pages_max": 2 * self.pages + 250, "pause_ms": self.pause_ms, "is_searchable": self.search });
         let (began, before, mut early) = (Instant::now(), spawned.used(), None);
         let mut crawl = operator.send(Method::POST, "crawls", Some(settings)).await?;
@@ -137,7 +137,7 @@ impl Crawl {
     /// Starts the hosts, and yields their first pages.
     async fn serve(
         &self,
-        visits: &Arc<Shared<Visits>>,
+        visits: &Arc<Shared<CrawlVisits>>,
     ) -> Result<(Vec<String>, JoinSet<std::io::Result<()>>), ServedError> {
         let mut listeners = Vec::new();
         for host in 1..=self.hosts {

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::operator::Operator;
-use super::phases::Phases;
+use super::operator::BenchOperatorClient;
+use super::phases::PhasedWriters;
 use super::target::{ServedError, Target};
 use crate::figure::Figure;
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Concurrent clients: enough that a shard that pauses does not hold up the writes to the others.
-const IN_FLIGHT: u16 = 512;
+const DRAIN_IN_FLIGHT: u16 = 512;
 
 /// Drains and undrains one node after the other. Clients keep writing to all nodes, and retry nothing.
 #[derive(Args, Clone, Debug)]
@@ -34,13 +34,14 @@ pub(crate) struct Drain {
 
 impl Drain {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, _spawned) = self.target.spawn("its nodes are drained", progress).await?;
-        let mut phases = Phases::start(&cluster, Some(self.rate), IN_FLIGHT, progress).await;
+        let mut phases =
+            PhasedWriters::start(&cluster, Some(self.rate), DRAIN_IN_FLIGHT, progress).await;
         let nodes = cluster.map.names.values().zip(cluster.map.urls.values());
         for (round, (name, url)) in (1..=self.rounds).zip(nodes.cycle()) {
             progress.within(format!("round {round} of {}, {name}: ", self.rounds));
-            let operator = Operator::new(url, &cluster.token)?;
+            let operator = BenchOperatorClient::new(url, &cluster.token)?;
             phases.calm(Duration::from_secs(self.seconds)).await;
             phases.during("drain", operator.drain(name)).await?;
             phases.during("undrain", operator.undrain(name)).await?;

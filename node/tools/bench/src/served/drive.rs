@@ -11,9 +11,9 @@ use std::time::Duration;
 use axum::http::Method;
 use boot::world;
 use clap::Args;
-use client::access::Access;
+use client::access::ClusterAccess;
 use client::api::{Api, Call};
-use drive_sync::{Device, Options};
+use drive_sync::{SyncOptions, SyncedFolder};
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
@@ -23,12 +23,12 @@ use tokio::time::{Instant, sleep};
 
 use super::latency::Latencies;
 use super::program::locate;
-use super::spawned::Spawned;
-use super::target::{Cluster, ServedError, Target, register};
-use super::watching::Pair;
+use super::spawned::SpawnedCluster;
+use super::target::{ServedError, Target, TargetCluster, register};
+use super::watching::DevicePair;
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
-use crate::scratch::Scratch;
+use crate::progress::BenchProgress;
+use crate::scratch::BenchFolder;
 
 /// Bytes of a small file.
 const SMALL_BYTES: u64 = 10 << 10;
@@ -76,7 +76,7 @@ pub(crate) struct Drive {
 }
 
 /// An account on a cluster.
-struct Account {
+struct DriveAccount {
     urls: Vec<String>,
     api: Api,
     token: String,
@@ -84,31 +84,33 @@ struct Account {
 
 impl Drive {
     /// Measures each case.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, mut figures) = (self.target.open(progress).await?, Vec::new());
         for round in 1..=self.rounds {
             progress.begin(format!("round {round}: small files"));
-            figures.extend(self.measure_small(&Account::new(&cluster).await?, round).await?);
+            figures.extend(self.measure_small(&DriveAccount::new(&cluster).await?, round).await?);
             if self.watch {
                 progress.begin(format!("round {round}: watching devices"));
-                figures.extend(self.measure_watching(&Account::new(&cluster).await?, round).await?);
+                figures.extend(
+                    self.measure_watching(&DriveAccount::new(&cluster).await?, round).await?,
+                );
             }
         }
         progress.begin("a large file");
-        figures.extend(self.measure_large(&Account::new(&cluster).await?).await?);
-        let memory = cluster.spawned.as_ref().map(Spawned::resident_bytes);
+        figures.extend(self.measure_large(&DriveAccount::new(&cluster).await?).await?);
+        let memory = cluster.spawned.as_ref().map(SpawnedCluster::resident_bytes);
         figures.extend(memory.map(|it| figure("large", "memory_of_nodes", mebibytes(it), "MiB")));
         progress.begin("a large folder");
-        figures.extend(self.measure_pages(&Account::new(&cluster).await?).await?);
+        figures.extend(self.measure_pages(&DriveAccount::new(&cluster).await?).await?);
         Ok(figures)
     }
 
     async fn measure_small(
         &self,
-        account: &Account,
+        account: &DriveAccount,
         round: u32,
     ) -> Result<Vec<Figure>, ServedError> {
-        let (files, other) = (Scratch::new()?, Scratch::new()?);
+        let (files, other) = (BenchFolder::new()?, BenchFolder::new()?);
         self.write_small(files.path(), round)?;
         let mut figures = Vec::new();
         if let Some(rclone) = &self.rclone {
@@ -130,7 +132,11 @@ impl Drive {
         Ok(figures)
     }
 
-    async fn measure_watching(&self, account: &Account, round: u32) -> io::Result<Vec<Figure>> {
+    async fn measure_watching(
+        &self,
+        account: &DriveAccount,
+        round: u32,
+    ) -> io::Result<Vec<Figure>> {
         let mut peers = vec![None];
         peers.extend(self.syncthing.as_deref().map(Some));
         if round.is_multiple_of(2) {
@@ -138,12 +144,12 @@ impl Drive {
         }
         let mut figures = Vec::new();
         for peer in peers {
-            let scratch = Scratch::new()?;
+            let scratch = BenchFolder::new()?;
             let tree = scratch.path().join("tree");
             let files = self.write_small(&tree, round)?;
             let (case, pair) = match peer {
-                None => ("watch", Pair::of_roost(&account.urls, &account.token)?),
-                Some(program) => ("syncthing", Pair::of_syncthing(program)?),
+                None => ("watch", DevicePair::of_roost(&account.urls, &account.token)?),
+                Some(program) => ("syncthing", DevicePair::of_syncthing(program)?),
             };
             let measured = pair.measure(&tree, &files, Duration::from_secs(self.rest)).await?;
             figures.extend(measured.into_iter().map(|it| figure(case, it.0, it.1, it.2)));
@@ -166,8 +172,8 @@ impl Drive {
         Ok(paths)
     }
 
-    async fn measure_large(&self, account: &Account) -> Result<Vec<Figure>, ServedError> {
-        let (files, other, size) = (Scratch::new()?, Scratch::new()?, self.large << 20);
+    async fn measure_large(&self, account: &DriveAccount) -> Result<Vec<Figure>, ServedError> {
+        let (files, other, size) = (BenchFolder::new()?, BenchFolder::new()?, self.large << 20);
         let write = |inserted: &[u8]| {
             let (mut file, mut noise) = (File::create(files.path().join("large.bin"))?, noise(0));
             io::copy(&mut (&mut noise).take(size / 2), &mut file)?;
@@ -200,7 +206,7 @@ impl Drive {
         ])
     }
 
-    async fn measure_pages(&self, account: &Account) -> Result<Vec<Figure>, ServedError> {
+    async fn measure_pages(&self, account: &DriveAccount) -> Result<Vec<Figure>, ServedError> {
         let empty = blake3::hash(&[]).to_string();
         let commit = |group: u64| {
             let numbers = group * GROUP..self.listed.min((group + 1) * GROUP);
@@ -230,17 +236,17 @@ impl Drive {
     }
 }
 
-impl Account {
-    async fn new(cluster: &Cluster) -> Result<Self, ServedError> {
+impl DriveAccount {
+    async fn new(cluster: &TargetCluster) -> Result<Self, ServedError> {
         let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
         let api = Api::any(&urls)?;
         Ok(Self { token: register(&api, cluster).await?, urls, api })
     }
 
-    fn device(&self, folder: &Path) -> Result<Device, ServedError> {
+    fn device(&self, folder: &Path) -> Result<SyncedFolder, ServedError> {
         let (folder, to, token) = (folder.to_owned(), self.urls.clone(), self.token.clone());
-        let access = Access { to, authorities: String::new(), token };
-        let options = Options {
+        let access = ClusterAccess { to, authorities: String::new(), token };
+        let options = SyncOptions {
             folder,
             path: None,
             share: None,
@@ -248,7 +254,7 @@ impl Account {
             ignored: Vec::new(),
             confirm: |_, _| false,
         };
-        Device::open(options, ProgressBar::hidden())
+        SyncedFolder::open(options, ProgressBar::hidden())
             .map_err(|it| ServedError::Other(it.to_string()))
     }
 
@@ -265,7 +271,7 @@ impl Account {
 }
 
 /// One run, in seconds.
-async fn sync(device: &mut Device) -> Result<f64, ServedError> {
+async fn sync(device: &mut SyncedFolder) -> Result<f64, ServedError> {
     let began = Instant::now();
     let summary = device.sync().await.map_err(|it| ServedError::Other(it.to_string()))?;
     match summary.failed.first_key_value() {
@@ -277,7 +283,7 @@ async fn sync(device: &mut Device) -> Result<f64, ServedError> {
 /// Has rclone copy a folder to its own server with default settings, and yields the seconds.
 async fn copy_by_rclone(program: &Path, folder: &Path) -> Result<f64, ServedError> {
     let (served, address) =
-        (Scratch::new()?, TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string());
+        (BenchFolder::new()?, TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string());
     let program = locate(program)?;
     let rclone = |arguments: &[&str], folder: &Path| {
         let mut command = Command::new(&program);

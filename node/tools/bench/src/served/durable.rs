@@ -5,23 +5,23 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use boot::world::{self, Cores, Used};
+use boot::world::{self, MachineCpuTime, TimeUsage};
 use clap::{Args, ValueEnum};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::etcd::Etcd;
-use super::http::Http;
+use super::http::HttpLoadConnection;
 use super::latency::Latencies;
-use super::map::Map;
-use super::members::Members;
-use super::pace::Pace;
-use super::socket::Socket;
-use super::spawned::Spawned;
-use super::target::{Cluster, ServedError, Target};
-use super::way::{NO_ANSWER, Outcome, Way, Wire, Write};
+use super::map::ReportedShardMap;
+use super::members::BaselineProcesses;
+use super::pace::SendSchedule;
+use super::socket::MultiplexedSocket;
+use super::spawned::SpawnedCluster;
+use super::target::{ServedError, Target, TargetCluster};
+use super::way::{NO_ANSWER, ProbeOutcome, ProbeWrite, Wire, WriteConnection};
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// How long nothing is measured at first.
 const WARM_UP: Duration = Duration::from_secs(3);
@@ -85,29 +85,29 @@ enum Routing {
 }
 
 /// What is measured.
-struct Subject<'a> {
+struct WriteTarget<'a> {
     wire: Wire,
     routing: Routing,
     /// None for etcd and Restate: any member takes any write.
-    map: Option<&'a Map>,
+    map: Option<&'a ReportedShardMap>,
     /// A way for each client, and which node it leads to.
-    ways: Vec<(u32, Way)>,
+    ways: Vec<(u32, WriteConnection)>,
     /// Resource usage of its processes, if the bench started them.
-    used: &'a dyn Fn() -> Option<Used>,
-    progress: &'a Progress,
+    used: &'a dyn Fn() -> Option<TimeUsage>,
+    progress: &'a BenchProgress,
 }
 
 /// What all clients have in common.
-struct Crew {
-    map: Option<Map>,
+struct DurableClientState {
+    map: Option<ReportedShardMap>,
     routing: Routing,
     value: Arc<str>,
-    pace: Pace,
+    pace: SendSchedule,
 }
 
 /// What a client has seen.
 #[derive(Default)]
-struct Seen {
+struct DurableClientStats {
     /// How many commands were done while it was measured, whenever they were due.
     done: u64,
     /// How long those took that count; what was not answered took at least as long as was waited for it.
@@ -134,7 +134,7 @@ impl Durable {
     }
 
     /// Measures each wire, with each routing.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let mut figures = Vec::new();
         for round in 1..=self.rounds {
             progress.within(format!("round {round} of {}: ", self.rounds));
@@ -149,62 +149,69 @@ impl Durable {
         Ok(figures)
     }
 
-    async fn of_roost(&self, wire: Wire, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    async fn of_roost(
+        &self,
+        wire: Wire,
+        progress: &BenchProgress,
+    ) -> Result<Vec<Figure>, ServedError> {
         let cluster = self.target.open(progress).await?;
-        let used = || cluster.spawned.as_ref().map(Spawned::used);
+        let used = || cluster.spawned.as_ref().map(SpawnedCluster::used);
         let mut figures = Vec::new();
         for routing in &self.routing {
             let ways = self.ways(wire, *routing, &cluster).await?;
             let map = Some(&cluster.map);
-            let subject = Subject { wire, routing: *routing, map, ways, used: &used, progress };
+            let subject = WriteTarget { wire, routing: *routing, map, ways, used: &used, progress };
             figures.extend(self.measure(subject).await);
         }
         Ok(figures)
     }
 
-    async fn of_etcd(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    async fn of_etcd(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (members, urls) = self.target.open_etcd(progress).await?;
-        let used = || members.as_ref().map(Members::used);
+        let used = || members.as_ref().map(BaselineProcesses::used);
         let clients: Result<Vec<_>, _> = (0..ETCD_CLIENTS).map(|_| Etcd::new(&urls)).collect();
         let clients = clients?.into_iter().cycle().take(self.clients());
-        let ways = clients.map(|etcd| (0, Way::Etcd(Box::new(etcd)))).collect();
+        let ways = clients.map(|etcd| (0, WriteConnection::Etcd(Box::new(etcd)))).collect();
         let (wire, routing) = (Wire::Etcd, Routing::Random);
-        let subject = Subject { wire, routing, map: None, ways, used: &used, progress };
+        let subject = WriteTarget { wire, routing, map: None, ways, used: &used, progress };
         Ok(self.measure(subject).await)
     }
 
-    async fn of_restate(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    async fn of_restate(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let members = self.target.open_restate(&self.restate, progress).await?;
         let urls = members.urls.iter().cycle().take(self.clients());
-        let ways = urls.map(|url| (0, Way::Http(Http::restate(url)))).collect();
+        let ways =
+            urls.map(|url| (0, WriteConnection::Http(HttpLoadConnection::restate(url)))).collect();
         let (wire, routing, used) = (Wire::Restate, Routing::Random, || Some(members.used()));
-        Ok(self.measure(Subject { wire, routing, map: None, ways, used: &used, progress }).await)
+        Ok(self
+            .measure(WriteTarget { wire, routing, map: None, ways, used: &used, progress })
+            .await)
     }
 
     fn clients(&self) -> usize {
         usize::try_from(self.in_flight).unwrap_or(usize::MAX)
     }
 
-    async fn measure(&self, subject: Subject<'_>) -> Vec<Figure> {
-        let Subject { wire, routing, map, ways, used, progress } = subject;
+    async fn measure(&self, subject: WriteTarget<'_>) -> Vec<Figure> {
+        let WriteTarget { wire, routing, map, ways, used, progress } = subject;
         let (case, duration) = (self.case(wire, routing), Duration::from_secs(self.seconds));
-        let crew = Arc::new(Crew {
+        let crew = Arc::new(DurableClientState {
             map: map.cloned(),
             routing,
             value: "v".repeat(self.value_bytes.into()).into(),
-            pace: Pace::new(self.rate, WARM_UP, duration),
+            pace: SendSchedule::new(self.rate, WARM_UP, duration),
         });
         let mut clients = JoinSet::new();
         for (node, way) in ways {
             clients.spawn(Arc::clone(&crew).work(node, way));
         }
         progress.sleep(format!("{case}: warming up"), WARM_UP).await;
-        let (before, cores) = (used(), Cores::now());
+        let (before, cores) = (used(), MachineCpuTime::now());
         progress.sleep(format!("{case}: measuring"), duration).await;
-        let stolen = Cores::now().stolen_since(cores);
+        let stolen = MachineCpuTime::now().stolen_since(cores);
         let spent = before.zip(used()).map(|(before, after)| after.since(before).cpu);
         progress.begin(format!("{case}: waiting for the last answers"));
-        let mut all = Seen::default();
+        let mut all = DurableClientStats::default();
         crew.pace.join(clients).await.into_iter().for_each(|seen| all.join(seen));
         for due in crew.pace.missed() {
             all.failed("never_sent".to_owned());
@@ -229,8 +236,8 @@ impl Durable {
         &self,
         wire: Wire,
         routing: Routing,
-        cluster: &Cluster,
-    ) -> Result<Vec<(u32, Way)>, ServedError> {
+        cluster: &TargetCluster,
+    ) -> Result<Vec<(u32, WriteConnection)>, ServedError> {
         let mut urls = cluster.map.urls.clone();
         let leads = |node: &u32| cluster.map.leaders.values().any(|it| it == node);
         if routing == Routing::Leader && urls.keys().any(leads) {
@@ -239,20 +246,27 @@ impl Durable {
         let mut sockets = BTreeMap::new();
         for (node, url) in urls.iter().filter(|_| wire == Wire::Socket) {
             for _ in 0..SOCKETS {
-                let socket =
-                    Socket::open(url, &cluster.token, None).await.map_err(ServedError::Other)?;
+                let socket = MultiplexedSocket::open(url, &cluster.token, None)
+                    .await
+                    .map_err(ServedError::Other)?;
                 sockets.entry(*node).or_insert_with(Vec::new).push(socket);
             }
         }
         let way = |(at, (node, url)): (usize, (&u32, &String))| match sockets.get(node) {
-            Some(sockets) => (*node, Way::Socket(sockets[at % sockets.len()].clone())),
-            None => (*node, Way::Http(Http::new(url, &cluster.token))),
+            Some(sockets) => (*node, WriteConnection::Socket(sockets[at % sockets.len()].clone())),
+            None => (*node, WriteConnection::Http(HttpLoadConnection::new(url, &cluster.token))),
         };
         let places = urls.iter().cycle().take(self.clients()).enumerate();
         Ok(places.map(|(at, it)| way((at / urls.len(), it))).collect())
     }
 
-    fn figures(&self, case: &str, seen: Seen, cpu: Option<Duration>, stolen: f64) -> Vec<Figure> {
+    fn figures(
+        &self,
+        case: &str,
+        seen: DurableClientStats,
+        cpu: Option<Duration>,
+        stolen: f64,
+    ) -> Vec<Figure> {
         let took = seen.took.sorted();
         let figure = |metric, value, unit| Figure {
             case: case.to_owned(),
@@ -274,16 +288,19 @@ impl Durable {
     }
 }
 
-impl Crew {
+impl DurableClientState {
     /// Writes until it is over.
-    async fn work(self: Arc<Self>, node: u32, mut way: Way) -> Seen {
-        let (mut seen, measured) = (Seen::default(), self.pace.measured());
+    async fn work(self: Arc<Self>, node: u32, mut way: WriteConnection) -> DurableClientStats {
+        let (mut seen, measured) = (DurableClientStats::default(), self.pace.measured());
         while let Some(due) = self.pace.due().await {
-            let write =
-                Write { probe: self.probe(node), value: self.value.clone(), key: String::new() };
+            let write = ProbeWrite {
+                probe: self.probe(node),
+                value: self.value.clone(),
+                key: String::new(),
+            };
             let outcome = way.write(&write).await;
             let ended = Instant::now();
-            let is_done = matches!(outcome, Outcome::Done(_));
+            let is_done = matches!(outcome, ProbeOutcome::Done(_));
             seen.done += u64::from(is_done && measured.contains(&ended));
             if self.pace.counts(due, ended) {
                 seen.hear(outcome, ended - due);
@@ -308,12 +325,12 @@ impl Crew {
     }
 }
 
-impl Seen {
+impl DurableClientStats {
     /// Takes in what came of a command that counts.
-    fn hear(&mut self, outcome: Outcome, took: Duration) {
+    fn hear(&mut self, outcome: ProbeOutcome, took: Duration) {
         match outcome {
-            Outcome::Done(_) => self.took.push(took),
-            Outcome::Again(code) | Outcome::Refused(code) => {
+            ProbeOutcome::Done(_) => self.took.push(took),
+            ProbeOutcome::Again(code) | ProbeOutcome::Refused(code) => {
                 if code == NO_ANSWER {
                     self.took.push(took);
                 }

@@ -17,9 +17,9 @@ use hyper_util::rt::TokioExecutor;
 use prost::Message;
 use tokio::time::timeout;
 
-use super::members::Members;
+use super::members::BaselineProcesses;
 use super::target::ServedError;
-use super::way::{ANSWER_MAX, NO_ANSWER, Outcome, Way, Write};
+use super::way::{ANSWER_MAX, NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
 
 /// Client with one connection to each member. Clones share the connections.
 #[derive(Clone)]
@@ -51,17 +51,17 @@ impl Etcd {
     }
 
     /// Sends a write to a random member, and waits for the answer. etcd reports no count of writes.
-    pub(super) async fn write(&self, write: &Write) -> Outcome {
+    pub(super) async fn write(&self, write: &ProbeWrite) -> ProbeOutcome {
         match timeout(ANSWER_MAX, self.call(write)).await {
-            Ok(Some(status)) if status == "0" => Outcome::Done(0),
-            Ok(Some(status)) => Outcome::Again(format!("grpc_status_{status}")),
-            Ok(None) => Outcome::Again("connection_broken".to_owned()),
-            Err(_late) => Outcome::Again(NO_ANSWER.to_owned()),
+            Ok(Some(status)) if status == "0" => ProbeOutcome::Done(0),
+            Ok(Some(status)) => ProbeOutcome::Again(format!("grpc_status_{status}")),
+            Ok(None) => ProbeOutcome::Again("connection_broken".to_owned()),
+            Err(_late) => ProbeOutcome::Again(NO_ANSWER.to_owned()),
         }
     }
 
     /// Calls `Put`, and yields its gRPC status, if one arrives.
-    async fn call(&self, write: &Write) -> Option<String> {
+    async fn call(&self, write: &ProbeWrite) -> Option<String> {
         let key = format!("probe/{}", write.probe).into_bytes();
         let put = Put { key, value: write.value.as_bytes().to_vec() }.encode_to_vec();
         let length = u32::try_from(put.len()).expect("values are small");
@@ -82,8 +82,8 @@ impl Etcd {
 }
 
 /// Starts `count` members, and waits until they take a write.
-pub(super) async fn start(count: u16) -> Result<Members, ServedError> {
-    let (mut members, mut nodes) = (Members::new()?, Vec::new());
+pub(super) async fn start(count: u16) -> Result<BaselineProcesses, ServedError> {
+    let (mut members, mut nodes) = (BaselineProcesses::new()?, Vec::new());
     for number in 1..=count {
         let mut url = || members.ports.reserve().map(|it| format!("http://{it}"));
         nodes.push((format!("m{number}"), url()?, url()?));
@@ -98,7 +98,7 @@ pub(super) async fn start(count: u16) -> Result<Members, ServedError> {
         members.spawn(&mut etcd).map_err(not_started)?;
         members.urls.push(client);
     }
-    let way = Way::Etcd(Box::new(Etcd::new(&members.urls)?));
+    let way = WriteConnection::Etcd(Box::new(Etcd::new(&members.urls)?));
     members.wait_for_writes(way, 1).await?;
     Ok(members)
 }

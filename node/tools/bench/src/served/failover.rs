@@ -14,13 +14,13 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::latency::Latencies;
-use super::map::{Map, Until};
-use super::nodes::{Nodes, PAUSE};
-use super::spawned::Spawned;
-use super::target::{Cluster, ServedError, Target};
-use super::way::{Outcome, Write};
+use super::map::{ReportedShardMap, SettleCondition};
+use super::nodes::{NodeEndpoints, PAUSE};
+use super::spawned::SpawnedCluster;
+use super::target::{ServedError, Target, TargetCluster};
+use super::way::{ProbeOutcome, ProbeWrite};
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Clients of each shard.
 const CLIENTS: u64 = 4;
@@ -46,13 +46,13 @@ pub(crate) struct Failover {
 }
 
 /// What all clients have in common.
-struct Crew {
-    nodes: Nodes,
+struct FailoverClientState {
+    nodes: NodeEndpoints,
     is_over: AtomicBool,
 }
 
 /// What a client has seen of the probe that only it writes.
-pub struct Seen {
+pub struct FailoverObservations {
     shard: ShardId,
     probe: u64,
     /// When each write began and was acknowledged.
@@ -68,7 +68,7 @@ pub struct Seen {
 }
 
 /// A node that was killed.
-pub struct Kill {
+pub struct KilledNode {
     at: Instant,
     /// The shards that it led.
     led: Vec<ShardId>,
@@ -76,13 +76,13 @@ pub struct Kill {
 
 impl Failover {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, mut spawned) =
             self.target.spawn("their processes are killed", progress).await?;
         let (urls, heard) = watch::channel(spawned.urls());
         let is_over = AtomicBool::new(false);
-        let nodes = Nodes { token: cluster.token.clone(), urls: heard };
-        let crew = Arc::new(Crew { nodes, is_over });
+        let nodes = NodeEndpoints { token: cluster.token.clone(), urls: heard };
+        let crew = Arc::new(FailoverClientState { nodes, is_over });
         let mut clients = JoinSet::new();
         for (shard, probe) in probes(&cluster.map) {
             clients.spawn(Arc::clone(&crew).work(shard, probe));
@@ -107,7 +107,7 @@ impl Failover {
 }
 
 /// So many probes of each shard.
-fn probes(map: &Map) -> Vec<(ShardId, u64)> {
+fn probes(map: &ReportedShardMap) -> Vec<(ShardId, u64)> {
     let mut missing: BTreeMap<ShardId, u64> = map.leaders.keys().map(|it| (*it, CLIENTS)).collect();
     let mut probes = Vec::new();
     // Use fresh probes: those of another run have counts already.
@@ -126,12 +126,13 @@ fn probes(map: &Map) -> Vec<(ShardId, u64)> {
 
 /// Kills the node that leads most shards, and waits until it is back.
 async fn kill(
-    spawned: &mut Spawned,
-    cluster: &Cluster,
+    spawned: &mut SpawnedCluster,
+    cluster: &TargetCluster,
     urls: &watch::Sender<Vec<String>>,
-    progress: &Progress,
-) -> Result<Kill, ServedError> {
-    let map = Map::settled(&spawned.urls(), &cluster.token, Until::Serving).await?;
+    progress: &BenchProgress,
+) -> Result<KilledNode, ServedError> {
+    let map = ReportedShardMap::settled(&spawned.urls(), &cluster.token, SettleCondition::Serving)
+        .await?;
     let busiest = map.busiest().map(|(node, name)| (node, name.to_owned()));
     let empty = || ServedError::Other("the cluster has no node that could be killed".to_owned());
     let (node, name) = busiest.ok_or_else(empty)?;
@@ -144,14 +145,14 @@ async fn kill(
     progress.begin(format!("waiting until {name} is back"));
     spawned.wait_for_all().await?;
     urls.send_replace(spawned.urls());
-    Ok(Kill { at, led })
+    Ok(KilledNode { at, led })
 }
 
-impl Crew {
+impl FailoverClientState {
     /// Writes one after the other, each until it is acknowledged. What is under way in the end is left to
-    /// [`Crew::look`].
-    async fn work(self: Arc<Self>, shard: ShardId, probe: u64) -> Seen {
-        let mut seen = Seen::new(shard, probe);
+    /// [`FailoverClientState::look`].
+    async fn work(self: Arc<Self>, shard: ShardId, probe: u64) -> FailoverObservations {
+        let mut seen = FailoverObservations::new(shard, probe);
         let (mut ways, mut turn) = (BTreeMap::new(), probe);
         while !self.is_over.load(Ordering::Relaxed) {
             let (write, began) = (seen.next(), Instant::now());
@@ -173,7 +174,7 @@ impl Crew {
     }
 
     /// Writes once more when everything is over: what was acknowledged is counted, and nothing else.
-    async fn look(&self, seen: &mut Seen) -> Result<(), ServedError> {
+    async fn look(&self, seen: &mut FailoverObservations) -> Result<(), ServedError> {
         let (write, mut ways, mut last) = (seen.next(), BTreeMap::new(), String::new());
         for turn in 0..LAST_TRIES {
             match seen.hear(self.nodes.attempt(&mut ways, turn, &write).await) {
@@ -189,7 +190,7 @@ impl Crew {
     }
 }
 
-impl Seen {
+impl FailoverObservations {
     /// Before the first write.
     pub fn new(shard: ShardId, probe: u64) -> Self {
         let (acknowledged, errors, refused) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
@@ -202,9 +203,9 @@ impl Seen {
     }
 
     /// The next write. It is the same until it is acknowledged, as a repeat has to be.
-    pub fn next(&self) -> Write {
+    pub fn next(&self) -> ProbeWrite {
         let (probe, number) = (self.probe, self.number());
-        Write { probe, value: number.to_string().into(), key: format!("{probe:x}-{number}") }
+        ProbeWrite { probe, value: number.to_string().into(), key: format!("{probe:x}-{number}") }
     }
 
     /// Takes in what came of an attempt: what the probe counts, or the code if it was not done.
@@ -212,11 +213,11 @@ impl Seen {
     /// # Errors
     ///
     /// The code of an attempt that was not done.
-    pub fn hear(&mut self, outcome: Outcome) -> Result<u64, String> {
+    pub fn hear(&mut self, outcome: ProbeOutcome) -> Result<u64, String> {
         let (counts, code) = match outcome {
-            Outcome::Done(counted) => return Ok(counted),
-            Outcome::Again(code) => (&mut self.errors, code),
-            Outcome::Refused(code) => (&mut self.refused, code),
+            ProbeOutcome::Done(counted) => return Ok(counted),
+            ProbeOutcome::Again(code) => (&mut self.errors, code),
+            ProbeOutcome::Refused(code) => (&mut self.refused, code),
         };
         *counts.entry(code.clone()).or_default() += 1;
         Err(code)
@@ -234,9 +235,12 @@ impl Seen {
 /// # Errors
 ///
 /// [`ServedError`] if they cannot be computed from these writes.
-pub fn figures(kills: &[Kill], seen: &[Seen]) -> Result<Vec<Figure>, ServedError> {
+pub fn figures(
+    kills: &[KilledNode],
+    seen: &[FailoverObservations],
+) -> Result<Vec<Figure>, ServedError> {
     let mut away = Latencies::default();
-    for Kill { at, led } in kills {
+    for KilledNode { at, led } in kills {
         for shard in led {
             let clients = seen.iter().filter(|it| it.shard == *shard);
             let ends = clients.flat_map(|it| &it.acknowledged).filter(|(began, _)| began >= at);
@@ -249,7 +253,7 @@ pub fn figures(kills: &[Kill], seen: &[Seen]) -> Result<Vec<Figure>, ServedError
     }
     let mut took = Latencies::default();
     seen.iter().flat_map(|it| &it.acknowledged).for_each(|(began, end)| took.push(*end - *began));
-    let sum = |of: fn(&Seen) -> u64| as_float(seen.iter().map(of).sum());
+    let sum = |of: fn(&FailoverObservations) -> u64| as_float(seen.iter().map(of).sum());
     let (shards, writes) = (away.len(), took.len());
     let (away, took) = (away.sorted(), took.sorted());
     let figure = |metric, value, unit| Figure::new("failover", metric, value, unit);
@@ -279,7 +283,10 @@ pub fn figures(kills: &[Kill], seen: &[Seen]) -> Result<Vec<Figure>, ServedError
 }
 
 /// Count of each code over all clients.
-fn by_code(seen: &[Seen], of: fn(&Seen) -> &BTreeMap<String, u64>) -> BTreeMap<&str, u64> {
+fn by_code(
+    seen: &[FailoverObservations],
+    of: fn(&FailoverObservations) -> &BTreeMap<String, u64>,
+) -> BTreeMap<&str, u64> {
     let mut all = BTreeMap::new();
     for (code, count) in seen.iter().flat_map(of) {
         *all.entry(&**code).or_default() += count;

@@ -7,12 +7,12 @@ use std::time::Duration;
 use boot::world;
 use clap::Args;
 
-use super::audience::Audience;
-use super::publishing::{Author, POSTS, Publishing, people};
-use super::target::{Cluster, ServedError, Target};
+use super::audience::SubscriberPool;
+use super::publishing::{BenchPublisher, POSTS, PublishingOptions, people};
+use super::target::{ServedError, Target, TargetCluster};
 use crate::figure::{Figure, as_count};
 use crate::import::{Account, Graph};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Makes people who follow each other in a cluster that is started for it, opens a socket for each of them, and
 /// publishes over these.
@@ -45,7 +45,7 @@ pub(crate) struct Feed {
 
 impl Feed {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let graph = Graph::read(&self.follows, self.people_max)?;
         let cluster = self.target.open(progress).await?;
@@ -57,7 +57,7 @@ impl Feed {
         // To each follower, and to the author.
         let reach = |place| 1 + followers.get(&place).copied().unwrap_or_default();
         let people: Vec<_> = (0..).map(reach).zip(people).collect();
-        let publishing = Publishing {
+        let publishing = PublishingOptions {
             bench: "feed",
             case: if self.half { "reached" } else { "" },
             rate: self.rate,
@@ -68,7 +68,7 @@ impl Feed {
         if self.half {
             let reached = figures.iter().find(|it| it.metric == POSTS).map_or(0.0, |it| it.value);
             let rate = Some(as_count(reached / 2.0).max(1));
-            let publishing = Publishing { case: "half", rate, ..publishing };
+            let publishing = PublishingOptions { case: "half", rate, ..publishing };
             figures.extend(publish(&publishing, &cluster, &people, progress).await?);
         }
         Ok(figures)
@@ -77,17 +77,19 @@ impl Feed {
 
 /// Opens a socket for each of these people, whose audience sizes are known, and publishes.
 async fn publish(
-    publishing: &Publishing,
-    cluster: &Cluster,
+    publishing: &PublishingOptions,
+    cluster: &TargetCluster,
     people: &[(u64, Account)],
-    progress: &Progress,
+    progress: &BenchProgress,
 ) -> Result<Vec<Figure>, ServedError> {
     let accounts: Vec<_> = people.iter().map(|(_, account)| account.clone()).collect();
     let channel = |it: &Account| format!("feed:{}", it.user);
-    let audience = Audience::open(cluster, &accounts, channel, progress).await?;
+    let audience = SubscriberPool::open(cluster, &accounts, channel, progress).await?;
     let voices = audience.voices().iter().cloned();
-    let authors =
-        people.iter().zip(voices).map(|((reach, _), voice)| Author { voice, reach: *reach });
+    let authors = people
+        .iter()
+        .zip(voices)
+        .map(|((reach, _), voice)| BenchPublisher { voice, reach: *reach });
     let authors = authors.collect();
     publishing.measure(cluster, authors, audience, progress).await
 }

@@ -18,13 +18,13 @@ use object_store::{ObjectStore, ObjectStoreExt, PutPayload, WriteMultipart};
 use serde_json::json;
 use tokio::time::{Instant, timeout};
 
-use super::operator::Operator;
-use super::spawned::Spawned;
-use super::target::{Cluster, ServedError, Target, register};
+use super::operator::BenchOperatorClient;
+use super::spawned::SpawnedCluster;
+use super::target::{ServedError, Target, TargetCluster, register};
 use super::tus;
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
-use crate::scratch::Scratch;
+use crate::progress::BenchProgress;
+use crate::scratch::BenchFolder;
 
 /// The bucket that is used.
 pub(super) const BUCKET: &str = "bench";
@@ -86,7 +86,7 @@ pub(crate) struct Files {
 }
 
 /// A service that is measured.
-pub(super) struct Service {
+pub(super) struct ObjectService {
     name: &'static str,
     pub(super) store: AmazonS3,
 }
@@ -100,7 +100,7 @@ pub(super) fn service(
     url: &str,
     key: &str,
     secret: &str,
-) -> Result<Service, ServedError> {
+) -> Result<ObjectService, ServedError> {
     let builder = s3_client()
         .with_endpoint(url)
         .with_allow_http(true)
@@ -109,12 +109,12 @@ pub(super) fn service(
         .with_bucket_name(BUCKET)
         .with_access_key_id(key)
         .with_secret_access_key(secret);
-    Ok(Service { name, store: builder.build().map_err(failed)? })
+    Ok(ObjectService { name, store: builder.build().map_err(failed)? })
 }
 
 impl Files {
     /// Measures each case in turns.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let cluster = self.target.open(progress).await?;
         let url = cluster.map.urls.values().next().expect("a cluster has nodes");
         let token = open(url, &cluster).await?;
@@ -124,10 +124,10 @@ impl Files {
         {
             services.push(service("rival", url, key, secret)?);
         }
-        let idle = cluster.spawned.as_ref().map(Spawned::resident_bytes);
+        let idle = cluster.spawned.as_ref().map(SpawnedCluster::resident_bytes);
         let mut figures = Vec::from_iter(idle.map(|it| memory("roost", "idle_memory", it)));
         let name = cluster.map.names.values().next().expect("a cluster has nodes");
-        let copies = Operator::new(url, &cluster.token)?.copies(name).await?;
+        let copies = BenchOperatorClient::new(url, &cluster.token)?.copies(name).await?;
         for round in 1..=self.rounds {
             progress.begin(format!("round {round}: writing to the disk"));
             let (disk, first) = (rate(self.write(copies)?, self.large), figures.len());
@@ -162,7 +162,7 @@ impl Files {
 
     /// Hashes and writes what an upload has, once for each copy, without anything around it.
     fn write(&self, copies: usize) -> std::io::Result<Duration> {
-        let scratch = Scratch::new()?;
+        let scratch = BenchFolder::new()?;
         let files = (0..copies).map(|it| File::create(scratch.path().join(it.to_string())));
         let files: Vec<_> = files.collect::<Result<_, _>>()?;
         let (parts, began) = (parts(self.large), Instant::now());
@@ -177,11 +177,11 @@ impl Files {
 
     async fn measure_large(
         &self,
-        service: &Service,
-        nodes: Option<&Spawned>,
+        service: &ObjectService,
+        nodes: Option<&SpawnedCluster>,
         round: u32,
     ) -> Result<Vec<Figure>, ServedError> {
-        let Service { name, store } = service;
+        let ObjectService { name, store } = service;
         let (path, parts) = (Path::from(format!("large-{round}")), parts(self.large));
         let upload = async {
             let upload = store.put_multipart(&path).await?;
@@ -203,10 +203,10 @@ impl Files {
 
     async fn measure_pages(
         &self,
-        service: &Service,
+        service: &ObjectService,
         count: u64,
     ) -> Result<Vec<Figure>, ServedError> {
-        let Service { name, store } = service;
+        let ObjectService { name, store } = service;
         let puts = stream::iter(0..count).map(|number| async move {
             store.put(&Path::from(format!("listed/{number:08}")), PutPayload::new()).await.map(drop)
         });
@@ -237,10 +237,10 @@ impl Files {
 
     async fn measure_small(
         &self,
-        service: &Service,
+        service: &ObjectService,
         round: u32,
     ) -> Result<Vec<Figure>, ServedError> {
-        let Service { name, store } = service;
+        let ObjectService { name, store } = service;
         let small_puts = self.small(round, |path, content| async move {
             store.put(&path, PutPayload::from(content)).await.map(drop).map_err(failed)
         });
@@ -282,12 +282,12 @@ impl Files {
 async fn measure_upload(
     case: &str,
     mebibytes: u64,
-    nodes: Option<&Spawned>,
+    nodes: Option<&SpawnedCluster>,
     upload: impl Future<Output = Result<(), ServedError>>,
 ) -> Result<Vec<Figure>, ServedError> {
     let (mut upload, mut peak, began) = (pin!(upload), None, Instant::now());
     loop {
-        peak = peak.max(nodes.map(Spawned::resident_bytes));
+        peak = peak.max(nodes.map(SpawnedCluster::resident_bytes));
         if let Ok(ended) = timeout(MEMORY_PERIOD, &mut upload).await {
             ended?;
             break;
@@ -300,11 +300,12 @@ async fn measure_upload(
 
 /// Deletes the first page of the list until there is none. Yields the CPU time per object, if the nodes were started for this.
 async fn measure_emptying(
-    Service { name, store }: &Service,
-    nodes: Option<&Spawned>,
+    ObjectService { name, store }: &ObjectService,
+    nodes: Option<&SpawnedCluster>,
     count: u64,
 ) -> Result<Option<Figure>, ServedError> {
-    let (idle, page) = (nodes.map(Spawned::used), usize::try_from(PAGE_OBJECTS).map_err(failed)?);
+    let (idle, page) =
+        (nodes.map(SpawnedCluster::used), usize::try_from(PAGE_OBJECTS).map_err(failed)?);
     loop {
         let paths = store.list(Some(&Path::from("listed"))).take(page).map_ok(|it| it.location);
         let deleted = store.delete_stream(paths.boxed()).try_collect::<Vec<_>>().await;
@@ -329,7 +330,7 @@ fn compare(uploads: &[Figure], disk: f64, idle_bytes: Option<u64>) -> Vec<Figure
 }
 
 /// Registers an account with a bucket. Returns its token, which is its access key.
-async fn open(url: &str, cluster: &Cluster) -> Result<String, ServedError> {
+async fn open(url: &str, cluster: &TargetCluster) -> Result<String, ServedError> {
     let api = Api::new(url)?;
     let token = register(&api, cluster).await?;
     let (path, key) = (format!("/v2/me/buckets/{BUCKET}"), world::id().to_string());

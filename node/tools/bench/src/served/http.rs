@@ -13,10 +13,10 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::way::{ANSWER_MAX, NO_ANSWER, Outcome, Write, done, judge};
+use super::way::{ANSWER_MAX, NO_ANSWER, ProbeOutcome, ProbeWrite, done, judge};
 
 /// A connection to one node, reopened when it breaks.
-pub(super) struct Http {
+pub(super) struct HttpLoadConnection {
     /// As `host:port`.
     place: String,
     token: String,
@@ -27,7 +27,7 @@ pub(super) struct Http {
     connection: JoinSet<()>,
 }
 
-impl Http {
+impl HttpLoadConnection {
     /// One that is opened when it is needed.
     pub(super) fn new(url: &str, token: &str) -> Self {
         let place = url.trim_start_matches("http://").trim_end_matches('/').to_owned();
@@ -44,14 +44,14 @@ impl Http {
     }
 
     /// Sends a write, and waits for the answer.
-    pub(super) async fn write(&mut self, write: &Write) -> Outcome {
+    pub(super) async fn write(&mut self, write: &ProbeWrite) -> ProbeOutcome {
         let outcome = match timeout(ANSWER_MAX, self.attempt(write)).await {
             Ok(outcome) => outcome,
             Err(_late) => Err(NO_ANSWER.to_owned()),
         };
         outcome.unwrap_or_else(|code| {
             self.open = None;
-            Outcome::Again(code)
+            ProbeOutcome::Again(code)
         })
     }
 
@@ -76,7 +76,7 @@ impl Http {
         self.send(request.map(|_empty| Full::new(content))).await
     }
 
-    async fn attempt(&mut self, write: &Write) -> Result<Outcome, String> {
+    async fn attempt(&mut self, write: &ProbeWrite) -> Result<ProbeOutcome, String> {
         let ((method, path), body) = ((self.route)(write.probe), json!({ "value": &*write.value }));
         let mut request = self.request(method, &path, &self.token, body.to_string());
         if !write.key.is_empty() {
@@ -86,7 +86,7 @@ impl Http {
         }
         let (status, body) = self.send(request).await?;
         let Ok(body) = serde_json::from_slice::<Value>(&body) else {
-            return Ok(Outcome::Refused(format!("not_json_{status}")));
+            return Ok(ProbeOutcome::Refused(format!("not_json_{status}")));
         };
         Ok(if status == StatusCode::OK {
             done(&body)

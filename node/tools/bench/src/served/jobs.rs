@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::latency::Latencies;
-use super::spawned::Spawned;
-use super::target::{Cluster, ServedError, Target};
+use super::spawned::SpawnedCluster;
+use super::target::{ServedError, Target, TargetCluster};
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Where probe jobs are.
 const QUEUE: &str = "jobs.probe";
@@ -57,16 +57,16 @@ pub(crate) struct Jobs {
 }
 
 /// The way to the queue.
-struct Queue {
+struct BenchQueueClient {
     api: Api,
     token: String,
 }
 
 impl Jobs {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let cluster = self.target.open(progress).await?;
-        let queue = Queue::of(&cluster)?;
+        let queue = BenchQueueClient::of(&cluster)?;
         if let Some(waiting) = self.waiting {
             return self.beside(waiting, &cluster, &queue, progress).await;
         }
@@ -95,9 +95,9 @@ impl Jobs {
     async fn beside(
         &self,
         waiting: u64,
-        cluster: &Cluster,
-        queue: &Queue,
-        progress: &Progress,
+        cluster: &TargetCluster,
+        queue: &BenchQueueClient,
+        progress: &BenchProgress,
     ) -> Result<Vec<Figure>, ServedError> {
         let (mut figures, mut filled, each) = (Vec::new(), 0, self.count / PRODUCERS);
         for size in [waiting / FEWER, waiting] {
@@ -120,11 +120,11 @@ impl Jobs {
 
 /// Measures the throughput and the cost of a number of jobs.
 async fn measure(
-    cluster: &Cluster,
+    cluster: &TargetCluster,
     jobs: u64,
     run: impl Future<Output = Result<(), ServedError>>,
 ) -> Result<Vec<Figure>, ServedError> {
-    let used = || cluster.spawned.as_ref().map(Spawned::used);
+    let used = || cluster.spawned.as_ref().map(SpawnedCluster::used);
     let (begun, idle) = (Instant::now(), used());
     run.await?;
     let (took, jobs) = (begun.elapsed(), as_float(jobs));
@@ -135,8 +135,8 @@ async fn measure(
     Ok(figures)
 }
 
-impl Queue {
-    fn of(cluster: &Cluster) -> Result<Self, ServedError> {
+impl BenchQueueClient {
+    fn of(cluster: &TargetCluster) -> Result<Self, ServedError> {
         let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
         Ok(Self { api: Api::any(&urls)?, token: cluster.token.clone() })
     }

@@ -11,12 +11,12 @@ use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::pace::Pace;
-use super::socket::Socket;
-use super::target::{Cluster, ServedError, Target};
-use super::way::Outcome;
+use super::pace::SendSchedule;
+use super::socket::MultiplexedSocket;
+use super::target::{ServedError, Target, TargetCluster};
+use super::way::ProbeOutcome;
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Name of the rule that is set for this, and deleted afterwards.
 const RULE: &str = "/v2/operator/limits/bench";
@@ -84,7 +84,7 @@ pub enum Spread {
 
 /// What clients have seen.
 #[derive(Clone, Copy, Default)]
-struct Seen {
+struct RateLimitStats {
     passed: u64,
     refused: u64,
     errors: u64,
@@ -92,7 +92,7 @@ struct Seen {
 
 impl Limits {
     /// Measures each algorithm with each spread.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
         let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
@@ -123,19 +123,19 @@ impl Limits {
 
     async fn measure(
         &self,
-        cluster: &Cluster,
+        cluster: &TargetCluster,
         spread: Spread,
         case: &str,
-        progress: &Progress,
-    ) -> Result<Seen, ServedError> {
+        progress: &BenchProgress,
+    ) -> Result<RateLimitStats, ServedError> {
         let mut sockets = Vec::new();
         for url in cluster.map.urls.values() {
-            let socket = Socket::open(url, &cluster.token, None).await;
+            let socket = MultiplexedSocket::open(url, &cluster.token, None).await;
             sockets.push(socket.map_err(ServedError::Other)?);
         }
         let duration = Duration::from_secs(self.windows * self.window);
         let warm_up = Duration::from_secs(2 * self.window);
-        let pace = Arc::new(Pace::new(Some(self.rate), warm_up, duration));
+        let pace = Arc::new(SendSchedule::new(Some(self.rate), warm_up, duration));
         let mut clients = JoinSet::new();
         for client in 0..IN_FLIGHT {
             let socket = sockets[spread.node(client, sockets.len())].clone();
@@ -148,11 +148,11 @@ impl Limits {
         if late > 0 {
             tracing::warn!(case, late, "commands were not sent in time");
         }
-        Ok(all.into_iter().fold(Seen::default(), Seen::and))
+        Ok(all.into_iter().fold(RateLimitStats::default(), RateLimitStats::and))
     }
 
-    fn figures(&self, case: &str, seen: Seen) -> Vec<Figure> {
-        let Seen { passed, refused, errors } = seen;
+    fn figures(&self, case: &str, seen: RateLimitStats) -> Vec<Figure> {
+        let RateLimitStats { passed, refused, errors } = seen;
         let figure = |metric, value, unit| Figure {
             case: case.to_owned(),
             ..Figure::new("limits", metric, value, unit)
@@ -184,7 +184,7 @@ impl Spread {
     }
 }
 
-impl Seen {
+impl RateLimitStats {
     fn and(self, other: Self) -> Self {
         Self {
             passed: self.passed + other.passed,
@@ -195,8 +195,8 @@ impl Seen {
 }
 
 /// Reads whenever something is due, until it is over.
-async fn work(pace: Arc<Pace>, socket: Socket) -> Seen {
-    let mut seen = Seen::default();
+async fn work(pace: Arc<SendSchedule>, socket: MultiplexedSocket) -> RateLimitStats {
+    let mut seen = RateLimitStats::default();
     // By when they were answered: what a slow machine sends late is late here as well.
     let measured = pace.measured();
     while pace.due().await.is_some() {
@@ -205,9 +205,9 @@ async fn work(pace: Arc<Pace>, socket: Socket) -> Seen {
             continue;
         }
         match outcome {
-            Outcome::Done(_) => seen.passed += 1,
-            Outcome::Again(code) if code == REFUSED => seen.refused += 1,
-            Outcome::Again(_) | Outcome::Refused(_) => {
+            ProbeOutcome::Done(_) => seen.passed += 1,
+            ProbeOutcome::Again(code) if code == REFUSED => seen.refused += 1,
+            ProbeOutcome::Again(_) | ProbeOutcome::Refused(_) => {
                 seen.errors += 1;
                 // A connection that has broken answers at once.
                 sleep(Duration::from_millis(10)).await;
@@ -217,7 +217,7 @@ async fn work(pace: Arc<Pace>, socket: Socket) -> Seen {
     seen
 }
 
-fn call(cluster: &Cluster, method: Method, body: Option<serde_json::Value>) -> Call {
+fn call(cluster: &TargetCluster, method: Method, body: Option<serde_json::Value>) -> Call {
     let (path, token) = (RULE.to_owned(), Some(cluster.token.clone()));
     Call { method, path, token, key: world::chance().to_string(), body }
 }

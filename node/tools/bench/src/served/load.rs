@@ -10,26 +10,26 @@ use futures::future::try_join_all;
 use tokio::time::Instant;
 
 use crate::served::ServedError;
-use crate::served::http::Http;
+use crate::served::http::HttpLoadConnection;
 use crate::served::latency::Latencies;
-use crate::served::pace::Pace;
+use crate::served::pace::SendSchedule;
 
 /// A request.
 #[derive(Clone, Default)]
-pub(super) struct Request {
+pub(super) struct PreparedRequest {
     pub method: Method,
     pub path: String,
     pub token: String,
     pub body: String,
 }
 
-impl Request {
+impl PreparedRequest {
     pub(super) fn get(path: &str, query: &str, token: &str) -> Self {
         let query: String = form_urlencoded::byte_serialize(query.as_bytes()).collect();
         Self { path: format!("{path}q={query}"), token: token.to_owned(), ..Self::default() }
     }
 
-    async fn send(&self, http: &mut Http) -> Result<Bytes, ServedError> {
+    async fn send(&self, http: &mut HttpLoadConnection) -> Result<Bytes, ServedError> {
         match http.exchange(self.method.clone(), &self.path, &self.token, self.body.clone()).await {
             Ok((status, body)) if status.is_success() => Ok(body),
             Ok((_, body)) => Err(ServedError::Other(format!(
@@ -42,18 +42,18 @@ impl Request {
     }
 }
 
-fn connections(urls: &[String], count: usize) -> impl Iterator<Item = Http> {
-    urls.iter().cycle().take(count).map(|it| Http::new(it, ""))
+fn connections(urls: &[String], count: usize) -> impl Iterator<Item = HttpLoadConnection> {
+    urls.iter().cycle().take(count).map(|it| HttpLoadConnection::new(it, ""))
 }
 
 /// Sends each request once, and yields the answers in order.
 pub(super) async fn all(
     urls: &[String],
     in_flight: usize,
-    requests: &[Request],
+    requests: &[PreparedRequest],
 ) -> Result<Vec<Bytes>, ServedError> {
     let next = AtomicUsize::new(0);
-    let client = async |mut http: Http| {
+    let client = async |mut http: HttpLoadConnection| {
         let mut answers = Vec::new();
         while let Some((at, request)) =
             Some(next.fetch_add(1, Relaxed)).and_then(|it| Some(it).zip(requests.get(it)))
@@ -71,11 +71,11 @@ pub(super) async fn all(
 pub(super) async fn during(
     (urls, in_flight): (&[String], usize),
     (rate, time): (Option<u64>, Duration),
-    requests: &[Request],
+    requests: &[PreparedRequest],
 ) -> Result<Latencies, ServedError> {
     let (pace, next) =
-        (Arc::new(Pace::new(rate, Duration::from_secs(1), time)), AtomicUsize::new(0));
-    let client = async |mut http: Http| {
+        (Arc::new(SendSchedule::new(rate, Duration::from_secs(1), time)), AtomicUsize::new(0));
+    let client = async |mut http: HttpLoadConnection| {
         let mut latencies = Latencies::default();
         while let Some(due) = pace.due().await {
             requests[next.fetch_add(1, Relaxed) % requests.len()].send(&mut http).await?;

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::time::sleep;
 
-use super::operator::Operator;
+use super::operator::BenchOperatorClient;
 use super::target::ServedError;
 
 /// Most polls until all shards serve.
@@ -21,7 +21,7 @@ const PERIOD: Duration = Duration::from_millis(100);
 
 /// Nodes and shards.
 #[derive(Clone, Debug)]
-pub(super) struct Map {
+pub(super) struct ReportedShardMap {
     /// Where each node serves clients, by its number.
     pub(super) urls: BTreeMap<u32, String>,
     /// Their names.
@@ -32,31 +32,31 @@ pub(super) struct Map {
 }
 
 #[derive(Deserialize)]
-struct Nodes {
+struct NodeListBody {
     node: u32,
     items: Vec<NodeStatus>,
 }
 
 #[derive(Deserialize)]
-struct Shards {
+struct ShardListBody {
     items: Vec<ShardStatus>,
 }
 
 /// What is waited for.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Until {
+pub(super) enum SettleCondition {
     /// Every shard serves.
     Serving,
     /// Every shard is led where it is to be led: nothing moves in the middle of a measurement.
     AtRest,
 }
 
-impl Map {
+impl ReportedShardMap {
     /// Waits for that, on nodes that are all there.
     pub(super) async fn settled(
         urls: &[String],
         token: &str,
-        until: Until,
+        until: SettleCondition,
     ) -> Result<Self, ServedError> {
         let mut last = String::new();
         for _ in 0..POLLS_MAX {
@@ -72,11 +72,11 @@ impl Map {
     async fn look(
         urls: &[String],
         token: &str,
-        until: Until,
+        until: SettleCondition,
     ) -> Result<Result<Self, String>, ServedError> {
         let (mut by_number, mut names) = (BTreeMap::new(), BTreeMap::new());
         for url in urls {
-            let Nodes { node, items: nodes } = ask(url, token, "nodes").await?;
+            let NodeListBody { node, items: nodes } = ask(url, token, "nodes").await?;
             by_number.insert(node, url.clone());
             if let Some(away) = nodes.iter().find(|it| !it.is_there) {
                 return Ok(Err(format!("node {} is not there", away.name)));
@@ -86,12 +86,12 @@ impl Map {
         let Some(url) = urls.first() else {
             return Err(ServedError::Other("name a node with --to".to_owned()));
         };
-        let Shards { items: shards } = ask(url, token, "shards").await?;
+        let ShardListBody { items: shards } = ask(url, token, "shards").await?;
         if let Some(away) = shards.iter().find(|it| !it.is_serving) {
             return Ok(Err(format!("shard {} does not serve", away.shard)));
         }
         let moves = |it: &&ShardStatus| it.leader != it.copies.first().map(|it| it.node);
-        if until == Until::AtRest
+        if until == SettleCondition::AtRest
             && let Some(moving) = shards.iter().find(moves)
         {
             return Ok(Err(format!("another node is to lead shard {}", moving.shard)));
@@ -121,7 +121,7 @@ impl Map {
 
 /// How far all copies are.
 #[derive(Debug)]
-pub(super) struct Copies {
+pub(super) struct ReplicaPositions {
     /// How far the leader of each shard is.
     pub(super) led: BTreeMap<u32, u64>,
     /// Records that all shards have committed under their present leaders.
@@ -132,12 +132,12 @@ pub(super) struct Copies {
     applied: BTreeMap<(u32, u32), u64>,
 }
 
-impl Copies {
+impl ReplicaPositions {
     /// Asks one of the nodes.
     pub(super) async fn ask(urls: &[String], token: &str) -> Result<Self, ServedError> {
         let url = urls.first().ok_or_else(|| ServedError::Other("there is no node".to_owned()))?;
-        let Nodes { items: nodes, .. } = ask(url, token, "nodes").await?;
-        let Shards { items: shards } = ask(url, token, "shards").await?;
+        let NodeListBody { items: nodes, .. } = ask(url, token, "nodes").await?;
+        let ShardListBody { items: shards } = ask(url, token, "shards").await?;
         let records = shards.iter().filter_map(|it| it.led.as_ref()).map(|it| it.records).sum();
         let (mut led, mut applied) = (BTreeMap::new(), BTreeMap::new());
         for ShardStatus { shard, leader, copies, .. } in shards {
@@ -161,7 +161,7 @@ impl Copies {
 
 /// Sums the Raft terms of all groups. Each election raises the sum, and so does a transfer of leadership.
 pub(super) async fn terms(url: &str, token: &str) -> Result<u64, ServedError> {
-    let Shards { items: shards } = ask(url, token, "shards").await?;
+    let ShardListBody { items: shards } = ask(url, token, "shards").await?;
     let groups = shards.into_iter().map(|shard| {
         let term = shard.copies.into_iter().filter_map(|it| it.copy).map(|it| it.term).max();
         (shard.group.unwrap_or(shard.shard), term.unwrap_or(0))
@@ -170,5 +170,5 @@ pub(super) async fn terms(url: &str, token: &str) -> Result<u64, ServedError> {
 }
 
 async fn ask<T: DeserializeOwned>(url: &str, token: &str, what: &str) -> Result<T, ServedError> {
-    Operator::new(url, token)?.get(what).await
+    BenchOperatorClient::new(url, token)?.get(what).await
 }

@@ -5,13 +5,13 @@ use std::process::Command;
 use std::time::Duration;
 use std::{fs, io};
 
-use boot::world::Used;
-use testkit::local_cluster::{Ports, Process};
+use boot::world::TimeUsage;
+use testkit::local_cluster::{OwnedProcess, ReservedPorts};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::target::ServedError;
-use super::way::{NO_ANSWER, Outcome, Way, Write};
-use crate::scratch::Scratch;
+use super::way::{NO_ANSWER, ProbeOutcome, ProbeWrite, WriteConnection};
+use crate::scratch::BenchFolder;
 
 /// Longest wait for one step of the start.
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -23,19 +23,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const LOG: &str = "log";
 
 /// The processes, in a folder of their own.
-pub(super) struct Members {
+pub(super) struct BaselineProcesses {
     // Dropped before their folder.
-    processes: Vec<Process>,
+    processes: Vec<OwnedProcess>,
     /// The addresses for clients.
     pub(super) urls: Vec<String>,
-    pub(super) ports: Ports,
-    folder: Scratch,
+    pub(super) ports: ReservedPorts,
+    folder: BenchFolder,
 }
 
-impl Members {
+impl BaselineProcesses {
     pub(super) fn new() -> io::Result<Self> {
         let (processes, urls, ports) = Default::default();
-        Ok(Self { processes, urls, ports, folder: Scratch::new()? })
+        Ok(Self { processes, urls, ports, folder: BenchFolder::new()? })
     }
 
     pub(super) fn folder(&self) -> &Path {
@@ -43,29 +43,29 @@ impl Members {
     }
 
     pub(super) fn spawn(&mut self, command: &mut Command) -> io::Result<()> {
-        let process = Process::start(command, &self.folder().join(LOG))?;
+        let process = OwnedProcess::start(command, &self.folder().join(LOG))?;
         self.processes.push(process);
         Ok(())
     }
 
     /// Resource usage of all processes.
-    pub(super) fn used(&self) -> Used {
-        let all = self.processes.iter().filter_map(|it| Used::by(it.0.id().cast_signed()));
-        let none = Used { cpu: Duration::ZERO, wall: Used::now().wall };
-        all.fold(none, |sum, one| Used { cpu: sum.cpu + one.cpu, wall: sum.wall })
+    pub(super) fn used(&self) -> TimeUsage {
+        let all = self.processes.iter().filter_map(|it| TimeUsage::by(it.0.id().cast_signed()));
+        let none = TimeUsage { cpu: Duration::ZERO, wall: TimeUsage::now().wall };
+        all.fold(none, |sum, one| TimeUsage { cpu: sum.cpu + one.cpu, wall: sum.wall })
     }
 
     /// Waits until each of the first `count` probes has taken a write.
     pub(super) async fn wait_for_writes(
         &mut self,
-        mut way: Way,
+        mut way: WriteConnection,
         count: u64,
     ) -> Result<(), ServedError> {
         for probe in 0..count {
-            let write = Write { probe, value: "".into(), key: String::new() };
+            let write = ProbeWrite { probe, value: "".into(), key: String::new() };
             let attempt = async || match way.write(&write).await {
-                Outcome::Done(_) => Ok(()),
-                Outcome::Again(code) | Outcome::Refused(code) => Err(code),
+                ProbeOutcome::Done(_) => Ok(()),
+                ProbeOutcome::Again(code) | ProbeOutcome::Refused(code) => Err(code),
             };
             self.retry(attempt).await?;
         }

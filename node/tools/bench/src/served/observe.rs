@@ -13,10 +13,10 @@ use tokio::time::{Instant, sleep};
 
 use super::durable::Durable;
 use super::latency::Latencies;
-use super::operator::Operator;
+use super::operator::BenchOperatorClient;
 use super::target::{ServedError, Target};
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Records of a batch, as an SDK sends them.
 const BATCH_RECORDS: u64 = 500;
@@ -48,11 +48,13 @@ pub(crate) struct Observe {
 
 impl Observe {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let target = self.target.with_variable("ROOST_TELEMETRY", "{disk_mib = 65536}");
         let (cluster, spawned) = target.spawn("it fills the stores", progress).await?;
-        let (api, operator) =
-            (Api::any(&spawned.urls())?, Operator::new(&spawned.urls()[0], &cluster.token)?);
+        let (api, operator) = (
+            Api::any(&spawned.urls())?,
+            BenchOperatorClient::new(&spawned.urls()[0], &cluster.token)?,
+        );
         let (batches, mut figures) = (self.records / BATCH_RECORDS, Vec::new());
         let count = batches * BATCH_RECORDS;
         for (signal, metric) in [("traces", "spans_per_second"), ("logs", "lines_per_second")] {
@@ -112,7 +114,7 @@ impl Observe {
         Ok(figures)
     }
 
-    async fn sampling(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    async fn sampling(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let mut figures = Vec::new();
         for _ in 0..self.rounds {
             for (case, settings) in [("unsampled", "{traces_per_second = 0}"), ("sampled", "{}")] {

@@ -21,12 +21,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Client for the routes under `/v2/operator`.
-pub(super) struct Operator {
+pub(super) struct BenchOperatorClient {
     api: Api,
     token: String,
 }
 
-impl Operator {
+impl BenchOperatorClient {
     /// A client of the node at `url`.
     pub(super) fn new(url: &str, token: &str) -> Result<Self, ServedError> {
         Ok(Self { api: Api::new(url)?, token: token.to_owned() })

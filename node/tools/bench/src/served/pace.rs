@@ -13,7 +13,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Schedule of commands. With a rate, latency counts from the due time, however late the command is
 /// sent.
 #[derive(Debug)]
-pub struct Pace {
+pub struct SendSchedule {
     begin: Instant,
     warm_up: Duration,
     /// Commands per second; without it one is due whenever a client is free.
@@ -26,7 +26,7 @@ pub struct Pace {
     is_over: AtomicBool,
 }
 
-impl Pace {
+impl SendSchedule {
     /// Schedules `rate` commands per second from now on: for `warm_up`, and then for `measured`.
     pub fn new(rate: Option<u64>, warm_up: Duration, measured: Duration) -> Self {
         Self {
@@ -39,7 +39,7 @@ impl Pace {
         }
     }
 
-    /// Schedules commands until [`Pace::stop`].
+    /// Schedules commands until [`SendSchedule::stop`].
     pub(super) fn until_stopped(rate: Option<u64>, warm_up: Duration) -> Self {
         Self { end: AtomicU64::new(u64::MAX), ..Self::new(rate, warm_up, Duration::ZERO) }
     }

@@ -10,14 +10,14 @@ use cluster::slots::ShardId;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::http::Http;
+use super::http::HttpLoadConnection;
 use super::latency::Latencies;
-use super::map::Map;
-use super::pace::Pace;
-use super::target::{Cluster, ServedError};
-use super::way::{Outcome, Write};
+use super::map::ReportedShardMap;
+use super::pace::SendSchedule;
+use super::target::{ServedError, TargetCluster};
+use super::way::{ProbeOutcome, ProbeWrite};
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// The case that all others are compared with: only the writes run.
 const CALM: &str = "calm";
@@ -29,17 +29,17 @@ const WARM_UP: Duration = Duration::from_secs(2);
 const PROBES: u64 = 10_000;
 
 /// Clients that write to all nodes, and the phases so far.
-pub(super) struct Phases {
-    pace: Arc<Pace>,
-    clients: JoinSet<Vec<Sample>>,
-    map: Map,
-    progress: Progress,
+pub(super) struct PhasedWriters {
+    pace: Arc<SendSchedule>,
+    clients: JoinSet<Vec<WriteSample>>,
+    map: ReportedShardMap,
+    progress: BenchProgress,
     /// When each case was measured.
     cases: BTreeMap<&'static str, Vec<Range<Instant>>>,
 }
 
 /// A write.
-pub struct Sample {
+pub struct WriteSample {
     /// The shard that it went to.
     pub shard: ShardId,
     /// When it was due.
@@ -50,18 +50,18 @@ pub struct Sample {
     pub error: Option<String>,
 }
 
-impl Phases {
+impl PhasedWriters {
     /// Starts the clients and warms up. Without a rate each client writes again when it is answered.
     pub(super) async fn start(
-        cluster: &Cluster,
+        cluster: &TargetCluster,
         rate: Option<u64>,
         in_flight: u16,
-        progress: &Progress,
+        progress: &BenchProgress,
     ) -> Self {
-        let pace = Arc::new(Pace::until_stopped(rate, WARM_UP));
+        let pace = Arc::new(SendSchedule::until_stopped(rate, WARM_UP));
         let (mut clients, map) = (JoinSet::new(), Arc::new(cluster.map.clone()));
         for url in cluster.map.urls.values().cycle().take(in_flight.into()) {
-            let http = Http::new(url, &cluster.token);
+            let http = HttpLoadConnection::new(url, &cluster.token);
             clients.spawn(write(http, Arc::clone(&map), Arc::clone(&pace)));
         }
         progress.sleep("warming up", WARM_UP).await;
@@ -119,23 +119,27 @@ impl Phases {
     }
 }
 
-async fn write(mut http: Http, map: Arc<Map>, pace: Arc<Pace>) -> Vec<Sample> {
+async fn write(
+    mut http: HttpLoadConnection,
+    map: Arc<ReportedShardMap>,
+    pace: Arc<SendSchedule>,
+) -> Vec<WriteSample> {
     let (mut samples, value) = (Vec::new(), Arc::<str>::from("v".repeat(64)));
     while let Some(due) = pace.due().await {
         let probe = world::chance() % PROBES;
-        let write = Write { probe, value: Arc::clone(&value), key: String::new() };
+        let write = ProbeWrite { probe, value: Arc::clone(&value), key: String::new() };
         let error = match http.write(&write).await {
-            Outcome::Done(_) => None,
-            Outcome::Again(code) | Outcome::Refused(code) => Some(code),
+            ProbeOutcome::Done(_) => None,
+            ProbeOutcome::Again(code) | ProbeOutcome::Refused(code) => Some(code),
         };
-        samples.push(Sample { shard: map.shard(probe), due, ended: Instant::now(), error });
+        samples.push(WriteSample { shard: map.shard(probe), due, ended: Instant::now(), error });
     }
     samples
 }
 
 /// Name, value and unit of each figure of a case. `calm` is the rate to compare with.
 fn metrics(
-    samples: &[Sample],
+    samples: &[WriteSample],
     phases: &[Range<Instant>],
     shards: &[ShardId],
     calm: f64,
@@ -165,14 +169,14 @@ fn seconds(phases: &[Range<Instant>]) -> f64 {
 }
 
 /// Acknowledged writes per second.
-fn rate(samples: &[Sample], phases: &[Range<Instant>]) -> f64 {
+fn rate(samples: &[WriteSample], phases: &[Range<Instant>]) -> f64 {
     let done = samples.iter().filter(|it| it.error.is_none());
     let count = done.filter(|it| phases.iter().any(|phase| phase.contains(&it.ended))).count();
     as_float(count as u64) / seconds(phases)
 }
 
 /// Longest time between two acknowledgements of a shard that overlaps a phase. `samples` are in the order of their ends.
-pub fn pause(samples: &[Sample], shard: ShardId, phase: &Range<Instant>) -> Duration {
+pub fn pause(samples: &[WriteSample], shard: ShardId, phase: &Range<Instant>) -> Duration {
     let done = samples.iter().filter(|it| it.shard == shard && it.error.is_none());
     let (mut last, mut longest) = (None, Duration::ZERO);
     // A shard that never answers again pauses until the end of the phase.

@@ -10,16 +10,16 @@ use boot::world;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::audience::Audience;
+use super::audience::SubscriberPool;
 use super::latency::Latencies;
-use super::pace::Pace;
-use super::reader::{Received, Voice};
-use super::spawned::Spawned;
-use super::target::{Cluster, ServedError};
+use super::pace::SendSchedule;
+use super::reader::{PublishHandle, ReceivedPosts};
+use super::spawned::SpawnedCluster;
+use super::target::{ServedError, TargetCluster};
 use crate::figure::{Figure, as_float};
 use crate::import::{Account, Graph, Phases, Plan};
-use crate::progress::Progress;
-use crate::scratch::Scratch;
+use crate::progress::BenchProgress;
+use crate::scratch::BenchFolder;
 
 /// Requests under way while people are made and follow each other.
 const AT_ONCE: usize = 64;
@@ -32,15 +32,15 @@ pub(super) const POSTS: &str = "posts";
 
 /// A user who publishes.
 #[derive(Clone, Debug)]
-pub(super) struct Author {
-    pub(super) voice: Voice,
+pub(super) struct BenchPublisher {
+    pub(super) voice: PublishHandle,
     /// How many sockets a post of theirs reaches.
     pub(super) reach: u64,
 }
 
 /// How much is published, and for how long that is measured.
 #[derive(Clone, Debug)]
-pub(super) struct Publishing {
+pub(super) struct PublishingOptions {
     /// Which bench it is.
     pub(super) bench: &'static str,
     /// Which of several cases; empty if there is one.
@@ -53,16 +53,16 @@ pub(super) struct Publishing {
 }
 
 /// State that all publishers share.
-struct Crew {
+struct PublisherState {
     /// Distinguishes these posts from those of another run.
     nonce: u64,
-    authors: Vec<Author>,
+    authors: Vec<BenchPublisher>,
     numbers: AtomicU64,
-    pace: Pace,
+    pace: SendSchedule,
 }
 
 /// A post that was acknowledged.
-struct Post {
+struct AckedPost {
     number: u64,
     /// How many sockets it reaches.
     reach: u64,
@@ -71,7 +71,7 @@ struct Post {
 }
 
 /// What is measured.
-struct Measured {
+struct DeliveryMeasurement {
     /// From when to when.
     during: Range<Instant>,
     /// Deliveries meanwhile.
@@ -85,11 +85,11 @@ struct Measured {
 /// Makes people who follow each other; they come in the order of the graph.
 pub(super) async fn people(
     graph: &Graph,
-    cluster: &Cluster,
-    progress: &Progress,
+    cluster: &TargetCluster,
+    progress: &BenchProgress,
 ) -> Result<Vec<Account>, ServedError> {
     let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
-    let folder = Scratch::new()?;
+    let folder = BenchFolder::new()?;
     let plan = Plan { graph: graph.clone(), posts: Vec::new(), seed: world::chance() };
     let state = folder.path().join("people");
     let phases = Phases::open(plan, &urls, "", &state, AT_ONCE)?;
@@ -100,26 +100,26 @@ pub(super) async fn people(
     Ok(phases.accounts().values().cloned().collect())
 }
 
-impl Publishing {
+impl PublishingOptions {
     /// Publishes what is drawn from the authors, and waits until everything has arrived.
     pub(super) async fn measure(
         &self,
-        cluster: &Cluster,
-        authors: Vec<Author>,
-        audience: Audience,
-        progress: &Progress,
+        cluster: &TargetCluster,
+        authors: Vec<BenchPublisher>,
+        audience: SubscriberPool,
+        progress: &BenchProgress,
     ) -> Result<Vec<Figure>, ServedError> {
-        let crew = Arc::new(Crew {
+        let crew = Arc::new(PublisherState {
             nonce: world::chance(),
             authors,
             numbers: AtomicU64::new(0),
-            pace: Pace::new(self.rate, WARM_UP, self.duration),
+            pace: SendSchedule::new(self.rate, WARM_UP, self.duration),
         });
         let mut publishing = JoinSet::new();
         for _ in 0..self.in_flight {
             publishing.spawn(Arc::clone(&crew).publish());
         }
-        let used = || cluster.spawned.as_ref().map(Spawned::used);
+        let used = || cluster.spawned.as_ref().map(SpawnedCluster::used);
         progress.sleep("warming up", WARM_UP).await;
         let (before, count) = (used(), audience.received());
         progress.sleep("measuring", self.duration).await;
@@ -134,13 +134,18 @@ impl Publishing {
         let (during, missed) = (crew.pace.measured(), crew.pace.missed().count() as u64);
         drop(crew);
         let all = audience.leave().await;
-        Ok(self.figures(&posts, &all, &Measured { during, count, cpu, missed }))
+        Ok(self.figures(&posts, &all, &DeliveryMeasurement { during, count, cpu, missed }))
     }
 
-    fn figures(&self, posts: &[Post], all: &[Received], measured: &Measured) -> Vec<Figure> {
-        let Measured { during, count, cpu, missed } = measured;
-        let is_measured = |it: &&Post| during.contains(&it.due);
-        let known: BTreeMap<u64, &Post> =
+    fn figures(
+        &self,
+        posts: &[AckedPost],
+        all: &[ReceivedPosts],
+        measured: &DeliveryMeasurement,
+    ) -> Vec<Figure> {
+        let DeliveryMeasurement { during, count, cpu, missed } = measured;
+        let is_measured = |it: &&AckedPost| during.contains(&it.due);
+        let known: BTreeMap<u64, &AckedPost> =
             posts.iter().filter(is_measured).map(|it| (it.number, it)).collect();
         let (mut took, mut took_since) = (Latencies::default(), Latencies::default());
         for (number, at) in all.iter().flat_map(|it| &it.posts) {
@@ -152,7 +157,7 @@ impl Publishing {
         }
         let (took, took_since) = (took.sorted(), took_since.sorted());
         let lasted = self.duration.as_secs_f64();
-        let sum = |of: fn(&Received) -> u64| all.iter().map(of).sum::<u64>();
+        let sum = |of: fn(&ReceivedPosts) -> u64| all.iter().map(of).sum::<u64>();
         let expected: u64 = posts.iter().map(|it| it.reach).sum();
         let lost = expected.saturating_sub(sum(|it| it.posts.len() as u64));
         let case = self.case.to_owned();
@@ -182,18 +187,18 @@ impl Publishing {
     }
 }
 
-impl Crew {
+impl PublisherState {
     /// Publishes until it is over, each post until it is acknowledged.
-    async fn publish(self: Arc<Self>) -> Result<Vec<Post>, ServedError> {
+    async fn publish(self: Arc<Self>) -> Result<Vec<AckedPost>, ServedError> {
         let mut posts = Vec::new();
         while let Some(due) = self.pace.due().await {
             let number = self.numbers.fetch_add(1, Ordering::Relaxed);
             let author = world::chance() % self.authors.len() as u64;
-            let Author { voice, reach } =
+            let BenchPublisher { voice, reach } =
                 &self.authors[usize::try_from(author).expect("it was a length")];
             let key = format!("bench-{}-{number}", self.nonce);
             voice.publish(&number.to_string(), &key).await.map_err(ServedError::Other)?;
-            posts.push(Post { number, reach: *reach, due, acknowledged: Instant::now() });
+            posts.push(AckedPost { number, reach: *reach, due, acknowledged: Instant::now() });
         }
         Ok(posts)
     }

@@ -15,8 +15,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
-use super::socket::Refused;
-use super::way::{ANSWER_MAX, NO_ANSWER, Outcome};
+use super::socket::RpcErrorFrame;
+use super::way::{ANSWER_MAX, NO_ANSWER, ProbeOutcome};
 use super::wire::{WebSocket, connect};
 
 /// Most posts that wait to be sent on a socket.
@@ -32,40 +32,40 @@ const PAUSE: Duration = Duration::from_millis(200);
 const RECONNECT_MILLIS_MAX: u64 = 500;
 
 /// Where nodes serve clients now.
-pub(super) type Urls = watch::Receiver<Vec<String>>;
+pub(super) type NodeUrls = watch::Receiver<Vec<String>>;
 
 /// A socket that follows a channel of posts.
-pub(super) struct Reader {
+pub(super) struct ChannelSubscriber {
     wire: WebSocket,
     token: String,
     channel: String,
     /// Where it resumes when its connection ends; without them it does not.
-    resume_at: Option<Urls>,
+    resume_at: Option<NodeUrls>,
     epoch: String,
     position: u64,
     /// Channels for the outcomes of posts, by the number of the command.
-    waiting: BTreeMap<u64, oneshot::Sender<Outcome>>,
+    waiting: BTreeMap<u64, oneshot::Sender<ProbeOutcome>>,
     /// Number of the last command.
     last: u64,
 }
 
 /// Handle that publishes on a reader's socket. The reader runs as long as a handle exists.
 #[derive(Clone, Debug)]
-pub(super) struct Voice {
-    says: mpsc::Sender<Said>,
+pub(super) struct PublishHandle {
+    says: mpsc::Sender<PendingPublication>,
     /// Where it sends messages; without one it publishes posts.
     conversation: Option<String>,
 }
 
 /// A post, and the channel for its outcome.
-pub(super) struct Said {
+pub(super) struct PendingPublication {
     rpc: Value,
-    asks: oneshot::Sender<Outcome>,
+    asks: oneshot::Sender<ProbeOutcome>,
 }
 
 /// What has come.
 #[derive(Debug, Default)]
-pub(super) struct Received {
+pub(super) struct ReceivedPosts {
     /// The numbers of posts, and when they came.
     pub(super) posts: Vec<(u64, Instant)>,
     /// What came again.
@@ -77,56 +77,56 @@ pub(super) struct Received {
 }
 
 #[derive(Deserialize)]
-struct Subscribed {
-    subscribe: Begun,
+struct SubscribeReplyBody {
+    subscribe: SubscriptionPosition,
 }
 
 #[derive(Deserialize)]
-struct Begun {
+struct SubscriptionPosition {
     offset: u64,
     #[serde(default)]
     epoch: String,
     /// What was missed since the position of a client that resumes.
     #[serde(default)]
-    publications: Vec<Publication>,
+    publications: Vec<PublicationFrame>,
 }
 
 /// A publication, or what a command is answered with.
 #[derive(Deserialize)]
-struct Line<'a> {
-    push: Option<Push>,
-    subscribe: Option<Begun>,
+struct SubscriberFrame<'a> {
+    push: Option<PushFrame>,
+    subscribe: Option<SubscriptionPosition>,
     id: Option<u64>,
     #[serde(borrow)]
-    error: Option<Refused<'a>>,
+    error: Option<RpcErrorFrame<'a>>,
 }
 
 #[derive(Deserialize)]
-struct Push {
-    r#pub: Option<Publication>,
+struct PushFrame {
+    r#pub: Option<PublicationFrame>,
     unsubscribe: Option<IgnoredAny>,
 }
 
 #[derive(Deserialize)]
-struct Publication {
+struct PublicationFrame {
     offset: u64,
-    data: Data,
+    data: PublicationData,
 }
 
 #[derive(Deserialize)]
-struct Data {
+struct PublicationData {
     #[serde(alias = "message")]
-    post: Option<Post>,
+    post: Option<PostFrame>,
 }
 
 #[derive(Deserialize)]
-struct Post {
+struct PostFrame {
     body: String,
 }
 
-impl Voice {
+impl PublishHandle {
     /// A voice, and what it says.
-    pub(super) fn new() -> (Self, mpsc::Receiver<Said>) {
+    pub(super) fn new() -> (Self, mpsc::Receiver<PendingPublication>) {
         let (says, said) = mpsc::channel(WAITING_MAX);
         (Self { says, conversation: None }, said)
     }
@@ -145,16 +145,16 @@ impl Voice {
         let mut last = String::new();
         for _ in 0..TRIES_MAX {
             match self.attempt(body, key).await {
-                Outcome::Done(_) => return Ok(()),
-                Outcome::Again(why) => last = why,
-                Outcome::Refused(why) => return Err(format!("a post is refused: {why}")),
+                ProbeOutcome::Done(_) => return Ok(()),
+                ProbeOutcome::Again(why) => last = why,
+                ProbeOutcome::Refused(why) => return Err(format!("a post is refused: {why}")),
             }
             sleep(PAUSE).await;
         }
         Err(format!("a post is not taken: {last}"))
     }
 
-    async fn attempt(&self, body: &str, key: &str) -> Outcome {
+    async fn attempt(&self, body: &str, key: &str) -> ProbeOutcome {
         let (method, data) = match &self.conversation {
             None => ("CreatePost", json!({ "body": body, "idempotency_key": key })),
             Some(it) => {
@@ -164,36 +164,36 @@ impl Voice {
         let rpc = json!({ "method": method, "data": data });
         let (asks, outcome) = oneshot::channel();
         // The answer of a reader who has gone never comes.
-        self.says.send(Said { rpc, asks }).await.ok();
+        self.says.send(PendingPublication { rpc, asks }).await.ok();
         match timeout(ANSWER_MAX, outcome).await {
             Ok(Ok(outcome)) => outcome,
-            Ok(Err(_gone)) => Outcome::Refused("connection_broken".to_owned()),
-            Err(_late) => Outcome::Again(NO_ANSWER.to_owned()),
+            Ok(Err(_gone)) => ProbeOutcome::Refused("connection_broken".to_owned()),
+            Err(_late) => ProbeOutcome::Again(NO_ANSWER.to_owned()),
         }
     }
 }
 
-impl Reader {
+impl ChannelSubscriber {
     /// Connects with the token of an account, and follows a channel of posts.
     pub(super) async fn open(
         url: &str,
         token: &str,
         channel: String,
-        resume_at: Option<Urls>,
+        resume_at: Option<NodeUrls>,
     ) -> Result<Self, String> {
-        let (wire, Begun { offset, epoch, .. }, _) =
+        let (wire, SubscriptionPosition { offset, epoch, .. }, _) =
             subscribe(url, token, &json!({ "channel": channel })).await?;
         let (token, waiting) = (token.to_owned(), BTreeMap::new());
         Ok(Self { wire, token, channel, resume_at, epoch, position: offset, waiting, last: 2 })
     }
 
-    /// Reads, and publishes what it is handed, until every [`Voice`] is dropped.
+    /// Reads, and publishes what it is handed, until every [`PublishHandle`] is dropped.
     pub(super) async fn read(
         mut self,
         received: Arc<AtomicU64>,
-        mut said: mpsc::Receiver<Said>,
-    ) -> Received {
-        let mut all = Received::default();
+        mut said: mpsc::Receiver<PendingPublication>,
+    ) -> ReceivedPosts {
+        let mut all = ReceivedPosts::default();
         loop {
             let heard = tokio::select! {
                 heard = self.wire.next() => heard,
@@ -224,8 +224,8 @@ impl Reader {
     }
 
     /// Subscribes again from its position, on any node. Returns the frame with the reply, unless it does not resume or
-    /// every [`Voice`] is dropped first.
-    async fn resume(&mut self, said: &mpsc::Receiver<Said>) -> Option<Utf8Bytes> {
+    /// every [`PublishHandle`] is dropped first.
+    async fn resume(&mut self, said: &mpsc::Receiver<PendingPublication>) -> Option<Utf8Bytes> {
         let Self { channel, epoch, position, .. } = &*self;
         let from =
             json!({ "channel": channel, "recover": true, "epoch": epoch, "offset": position });
@@ -244,7 +244,7 @@ impl Reader {
     }
 
     /// Returns whether it was sent.
-    async fn say(&mut self, Said { rpc, asks }: Said) -> bool {
+    async fn say(&mut self, PendingPublication { rpc, asks }: PendingPublication) -> bool {
         self.last += 1;
         self.waiting.insert(self.last, asks);
         let command = json!({ "id": self.last, "rpc": rpc });
@@ -252,16 +252,17 @@ impl Reader {
     }
 
     /// Takes in a frame, and counts its posts and messages. Returns whether the subscription goes on.
-    fn heard(&mut self, frame: &str, received: &AtomicU64, all: &mut Received) -> bool {
+    fn heard(&mut self, frame: &str, received: &AtomicU64, all: &mut ReceivedPosts) -> bool {
         let now = Instant::now();
         for line in frame.lines() {
-            let Ok(Line { push, subscribe, id, error }) = serde_json::from_str(line) else {
+            let Ok(SubscriberFrame { push, subscribe, id, error }) = serde_json::from_str(line)
+            else {
                 all.is_broken = true;
                 continue;
             };
             if let Some(asks) = id.and_then(|id| self.waiting.remove(&id)) {
                 // The caller may have given up.
-                asks.send(error.map_or(Outcome::Done(0), |it| it.outcome())).ok();
+                asks.send(error.map_or(ProbeOutcome::Done(0), |it| it.outcome())).ok();
             }
             if push.as_ref().is_some_and(|it| it.unsubscribe.is_some()) {
                 return false;
@@ -275,8 +276,13 @@ impl Reader {
     }
 
     /// Returns whether it is a post or a message.
-    fn take(&mut self, publication: Publication, now: Instant, all: &mut Received) -> bool {
-        let Publication { offset, data } = publication;
+    fn take(
+        &mut self,
+        publication: PublicationFrame,
+        now: Instant,
+        all: &mut ReceivedPosts,
+    ) -> bool {
+        let PublicationFrame { offset, data } = publication;
         if offset <= self.position {
             all.duplicates += 1;
             return true;
@@ -296,15 +302,15 @@ async fn subscribe(
     url: &str,
     token: &str,
     request: &Value,
-) -> Result<(WebSocket, Begun, Utf8Bytes), String> {
+) -> Result<(WebSocket, SubscriptionPosition, Utf8Bytes), String> {
     let mut wire = connect(url).await?;
     let hello = json!({ "id": 1, "connect": { "token": token } });
     let subscribe = json!({ "id": 2, "subscribe": request });
     let said = Message::text(format!("{hello}\n{subscribe}"));
     wire.send(said).await.map_err(|error| error.to_string())?;
     while let Ok(Some(Ok(Message::Text(text)))) = timeout(ANSWER_MAX, wire.next()).await {
-        let reply = text.lines().find_map(|it| serde_json::from_str::<Subscribed>(it).ok());
-        if let Some(Subscribed { subscribe }) = reply {
+        let reply = text.lines().find_map(|it| serde_json::from_str::<SubscribeReplyBody>(it).ok());
+        if let Some(SubscribeReplyBody { subscribe }) = reply {
             return Ok((wire, subscribe, text));
         }
         if text.contains("\"error\"") {

@@ -13,12 +13,12 @@ use entity::digest::sha256;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::load::{Request, all, during};
-use super::spawned::Spawned;
+use super::load::{PreparedRequest, all, during};
+use super::spawned::SpawnedCluster;
 use super::target::{ServedError, Target};
 use crate::figure::{Figure, as_float};
 use crate::import::input;
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// A friendship is held out if the first byte of its digest is below this: a fifth of them.
 const HELD_OUT_BELOW: u8 = 51;
@@ -58,20 +58,20 @@ pub(crate) struct Recommend {
 }
 
 /// Numbers of items, by the number of a person.
-type Items = BTreeMap<u64, BTreeSet<u64>>;
+type ItemsByUser = BTreeMap<u64, BTreeSet<u64>>;
 
 /// A temporary cluster.
-struct Site {
-    spawned: Spawned,
+struct RecommendCluster {
+    spawned: SpawnedCluster,
     operator: String,
 }
 
 /// The answers to registrations, by number.
-struct Accounts(BTreeMap<u64, Value>);
+struct RegisteredAccounts(BTreeMap<u64, Value>);
 
 impl Recommend {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let follows = self.follows.as_deref().map(input::edges).transpose()?;
         let ratings = self.ratings.as_deref().map(input::ratings).transpose()?;
         let mut figures = Vec::new();
@@ -87,11 +87,11 @@ impl Recommend {
     async fn people(
         &self,
         pairs: &[[u64; 2]],
-        progress: &Progress,
+        progress: &BenchProgress,
     ) -> Result<Vec<Figure>, ServedError> {
-        let site = Site::start(&self.target, progress).await?;
+        let site = RecommendCluster::start(&self.target, progress).await?;
         let people = site.register("person", pairs.iter().flatten().copied()).await?;
-        let (mut follows, mut held_out) = (Vec::new(), Items::new());
+        let (mut follows, mut held_out) = (Vec::new(), ItemsByUser::new());
         for &[a, b] in pairs {
             let digest = sha256(format!("{} {}", a.min(b), a.max(b)).as_bytes());
             for (from, to) in [(a, b), (b, a)] {
@@ -112,11 +112,11 @@ impl Recommend {
     async fn posts(
         &self,
         ratings: &[[u64; 3]],
-        progress: &Progress,
+        progress: &BenchProgress,
     ) -> Result<Vec<Figure>, ServedError> {
         let cut = self.cut.since(Time::default()).as_secs();
         let (known, later): (Vec<[u64; 3]>, Vec<_>) = ratings.iter().partition(|it| it[2] < cut);
-        let site = Site::start(&self.target, progress).await?;
+        let site = RecommendCluster::start(&self.target, progress).await?;
         let people = site.register("person", ratings.iter().map(|it| it[0])).await?;
         // Items have no authors in common, so each gets its own.
         let authors = site.register("author", known.iter().map(|it| it[1])).await?;
@@ -149,7 +149,7 @@ impl Recommend {
         }
 
         progress.begin("recommending posts");
-        let (mut old, mut new) = (Items::new(), Items::new());
+        let (mut old, mut new) = (ItemsByUser::new(), ItemsByUser::new());
         for [user, item, _] in later {
             let held_out = if histories.contains_key(&user) { &mut old } else { &mut new };
             held_out.entry(user).or_default().insert(item);
@@ -162,10 +162,10 @@ impl Recommend {
     /// Asks for ten of a kind for each person with held-out items. Latency comes first, while the read cache is cold.
     async fn measure(
         &self,
-        site: &Site,
-        people: &Accounts,
+        site: &RecommendCluster,
+        people: &RegisteredAccounts,
         (kind, case): (&str, &str),
-        held_out: &Items,
+        held_out: &ItemsByUser,
     ) -> Result<Vec<Figure>, ServedError> {
         if held_out.is_empty() {
             return Ok(Vec::new());
@@ -198,21 +198,21 @@ impl Recommend {
     }
 }
 
-impl Site {
-    async fn start(target: &Target, progress: &Progress) -> Result<Self, ServedError> {
+impl RecommendCluster {
+    async fn start(target: &Target, progress: &BenchProgress) -> Result<Self, ServedError> {
         let (cluster, spawned) = target.spawn("it needs a site without views", progress).await?;
         progress.begin("registering accounts");
         Ok(Self { spawned, operator: cluster.token })
     }
 
-    async fn send(&self, requests: &[Request]) -> Result<Vec<Value>, ServedError> {
+    async fn send(&self, requests: &[PreparedRequest]) -> Result<Vec<Value>, ServedError> {
         self.send_at(IN_FLIGHT, requests).await
     }
 
     async fn send_at(
         &self,
         in_flight: usize,
-        requests: &[Request],
+        requests: &[PreparedRequest],
     ) -> Result<Vec<Value>, ServedError> {
         let answers = all(&self.spawned.urls(), in_flight, requests).await?;
         let json =
@@ -225,9 +225,9 @@ impl Site {
         &self,
         role: &str,
         numbers: impl Iterator<Item = u64>,
-    ) -> Result<Accounts, ServedError> {
+    ) -> Result<RegisteredAccounts, ServedError> {
         let numbers: BTreeSet<u64> = numbers.collect();
-        let register = |number: &u64| Request {
+        let register = |number: &u64| PreparedRequest {
             method: Method::POST,
             path: "/v2/operator/accounts".to_owned(),
             token: self.operator.clone(),
@@ -236,11 +236,11 @@ impl Site {
         };
         let requests: Vec<_> = numbers.iter().map(register).collect();
         let accounts = self.send_at(REGISTRATIONS_IN_FLIGHT, &requests).await?;
-        Ok(Accounts(numbers.into_iter().zip(accounts).collect()))
+        Ok(RegisteredAccounts(numbers.into_iter().zip(accounts).collect()))
     }
 
     /// Waits until some answers no longer change.
-    async fn settle(&self, requests: &[Request]) -> Result<(), ServedError> {
+    async fn settle(&self, requests: &[PreparedRequest]) -> Result<(), ServedError> {
         let mut before = Vec::new();
         for _ in 0..POLL.1 {
             sleep(POLL.0).await;
@@ -253,14 +253,14 @@ impl Site {
     }
 }
 
-impl Accounts {
+impl RegisteredAccounts {
     fn field(&self, number: u64, name: &str) -> &str {
         self.0[&number][name].as_str().expect("a new account has an id and a token")
     }
 
-    fn request(&self, number: u64, method: Method, path: &str, body: &str) -> Request {
+    fn request(&self, number: u64, method: Method, path: &str, body: &str) -> PreparedRequest {
         let token = self.field(number, "token").to_owned();
-        Request { method, path: path.to_owned(), token, body: body.to_owned() }
+        PreparedRequest { method, path: path.to_owned(), token, body: body.to_owned() }
     }
 }
 

@@ -16,14 +16,14 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::latency::Latencies;
-use super::map::{Copies, Map, Until};
-use super::nodes::{Nodes, PAUSE};
-use super::pace::Pace;
-use super::spawned::Spawned;
+use super::map::{ReplicaPositions, ReportedShardMap, SettleCondition};
+use super::nodes::{NodeEndpoints, PAUSE};
+use super::pace::SendSchedule;
+use super::spawned::SpawnedCluster;
 use super::target::{ServedError, Target};
-use super::way::{Outcome, Way, Write};
+use super::way::{ProbeOutcome, ProbeWrite, WriteConnection};
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Clients, each of which waits for one command.
 const CLIENTS: u64 = 64;
@@ -70,19 +70,19 @@ pub(crate) struct Restart {
 }
 
 /// A part of a restart.
-type Part = fn(&Times) -> Range<Instant>;
+type RestartPhase = fn(&RestartTimes) -> Range<Instant>;
 
 /// A command that was done: when it was due, and when it was acknowledged.
-type Done = (Instant, Instant);
+type CompletedWrite = (Instant, Instant);
 
 /// When what happened.
-struct Times {
+struct RestartTimes {
     killed: Instant,
     back: Instant,
     caught_up: Instant,
 }
 
-impl Times {
+impl RestartTimes {
     /// Until when the restart is looked at.
     fn end(&self) -> Instant {
         self.caught_up.max(self.killed + FAILOVER) + AFTER
@@ -91,14 +91,14 @@ impl Times {
 
 impl Restart {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, mut spawned) =
             self.target.spawn("a process of it is killed", progress).await?;
         let (urls, heard) = watch::channel(spawned.urls());
-        let nodes = Nodes { token: cluster.token.clone(), urls: heard };
+        let nodes = NodeEndpoints { token: cluster.token.clone(), urls: heard };
         fill(&nodes, self.data * 1_024 * 1_024, progress).await?;
         let duration = WARM_UP + (CALM + TIMEOUT) * self.kills;
-        let pace = Arc::new(Pace::new(Some(self.rate), WARM_UP, duration));
+        let pace = Arc::new(SendSchedule::new(Some(self.rate), WARM_UP, duration));
         let mut clients = JoinSet::new();
         for _ in 0..CLIENTS {
             clients.spawn(work(nodes.clone(), Arc::clone(&pace)));
@@ -120,16 +120,16 @@ impl Restart {
         // Commands that no client was free to send have taken at least until now.
         let now = Instant::now();
         done.extend(pace.missed().map(|due| (due, now)));
-        let used = Copies::ask(&spawned.urls(), &nodes.token).await?.used_bytes;
+        let used = ReplicaPositions::ask(&spawned.urls(), &nodes.token).await?.used_bytes;
         Ok(figures(&kills, &done, used))
     }
 }
 
 /// Writes `bytes` bytes, each part under a name of its own.
 pub(super) async fn fill(
-    nodes: &Nodes,
+    nodes: &NodeEndpoints,
     bytes: u64,
-    progress: &Progress,
+    progress: &BenchProgress,
 ) -> Result<(), ServedError> {
     let count = bytes / VALUE_BYTES_MAX as u64;
     progress.begin_items("writing values", count);
@@ -143,7 +143,7 @@ pub(super) async fn fill(
             let take = |it: u64| it.checked_sub(1);
             while left.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok() {
                 let probe = world::chance();
-                let write = Write { probe, value: value.clone(), key: format!("{probe:x}") };
+                let write = ProbeWrite { probe, value: value.clone(), key: format!("{probe:x}") };
                 until_done(&nodes, &mut ways, client, &write).await?;
                 progress.advance();
             }
@@ -155,21 +155,21 @@ pub(super) async fn fill(
 
 /// Sends a write to one node after the other until it is done, or has not been for [`TIMEOUT`].
 async fn until_done(
-    nodes: &Nodes,
-    ways: &mut BTreeMap<String, Way>,
+    nodes: &NodeEndpoints,
+    ways: &mut BTreeMap<String, WriteConnection>,
     first: u64,
-    write: &Write,
+    write: &ProbeWrite,
 ) -> Result<(), ServedError> {
     let (began, mut turn) = (Instant::now(), first);
     loop {
         match nodes.attempt(ways, turn, write).await {
-            Outcome::Done(_) => return Ok(()),
-            Outcome::Again(code) if began.elapsed() > TIMEOUT => {
+            ProbeOutcome::Done(_) => return Ok(()),
+            ProbeOutcome::Again(code) if began.elapsed() > TIMEOUT => {
                 let what = format!("a write is not done after {TIMEOUT:?}: {code}");
                 return Err(ServedError::Other(what));
             }
-            Outcome::Again(_) => sleep(PAUSE).await,
-            Outcome::Refused(code) => {
+            ProbeOutcome::Again(_) => sleep(PAUSE).await,
+            ProbeOutcome::Refused(code) => {
                 return Err(ServedError::Other(format!("a write was refused: {code}")));
             }
         }
@@ -178,11 +178,14 @@ async fn until_done(
 }
 
 /// Writes when it is time to.
-async fn work(nodes: Nodes, pace: Arc<Pace>) -> Result<Vec<Done>, ServedError> {
+async fn work(
+    nodes: NodeEndpoints,
+    pace: Arc<SendSchedule>,
+) -> Result<Vec<CompletedWrite>, ServedError> {
     let (mut ways, mut done) = (BTreeMap::new(), Vec::new());
     while let Some(due) = pace.due().await {
         let probe = world::chance();
-        let write = Write { probe, value: "v".into(), key: format!("{probe:x}") };
+        let write = ProbeWrite { probe, value: "v".into(), key: format!("{probe:x}") };
         until_done(&nodes, &mut ways, probe, &write).await?;
         done.push((due, Instant::now()));
     }
@@ -191,11 +194,12 @@ async fn work(nodes: Nodes, pace: Arc<Pace>) -> Result<Vec<Done>, ServedError> {
 
 /// Kills the node that leads most shards, and waits until it is back and has what others have.
 async fn restart(
-    spawned: &mut Spawned,
-    nodes: &Nodes,
+    spawned: &mut SpawnedCluster,
+    nodes: &NodeEndpoints,
     urls: &watch::Sender<Vec<String>>,
-) -> Result<Times, ServedError> {
-    let map = Map::settled(&spawned.urls(), &nodes.token, Until::Serving).await?;
+) -> Result<RestartTimes, ServedError> {
+    let map =
+        ReportedShardMap::settled(&spawned.urls(), &nodes.token, SettleCondition::Serving).await?;
     let empty = || ServedError::Other("the cluster has no node that could be killed".to_owned());
     let (node, name) = map.busiest().ok_or_else(empty)?;
     spawned.end(name, Signal::KILL)?;
@@ -204,21 +208,21 @@ async fn restart(
     spawned.wait_for_all().await?;
     let back = Instant::now();
     urls.send_replace(spawned.urls());
-    let goal = Copies::ask(&spawned.urls(), &nodes.token).await?.led;
+    let goal = ReplicaPositions::ask(&spawned.urls(), &nodes.token).await?.led;
     while killed.elapsed() < TIMEOUT {
-        let copies = Copies::ask(&spawned.urls(), &nodes.token).await?;
+        let copies = ReplicaPositions::ask(&spawned.urls(), &nodes.token).await?;
         let is_there = |(shard, applied): (&u32, &u64)| copies.has(node, *shard, *applied);
         if goal.iter().all(is_there) {
-            return Ok(Times { killed, back, caught_up: Instant::now() });
+            return Ok(RestartTimes { killed, back, caught_up: Instant::now() });
         }
         sleep(POLL_INTERVAL).await;
     }
     Err(ServedError::Other(format!("node {name} does not catch up within {TIMEOUT:?}")))
 }
 
-fn figures(kills: &[Times], done: &[Done], used: u64) -> Vec<Figure> {
+fn figures(kills: &[RestartTimes], done: &[CompletedWrite], used: u64) -> Vec<Figure> {
     let figure = |metric, value, unit| Figure::new("restart", metric, value, unit);
-    let longest = |until: fn(&Times) -> Instant| {
+    let longest = |until: fn(&RestartTimes) -> Instant| {
         let took = kills.iter().map(|it| until(it) - it.killed).max();
         took.unwrap_or_default().as_secs_f64()
     };
@@ -228,7 +232,7 @@ fn figures(kills: &[Times], done: &[Done], used: u64) -> Vec<Figure> {
         figure("caught_up_after_s", longest(|it| it.caught_up), "s"),
     ];
     // The whole of it, then its parts: two serve, the third catches up, leaders go back to it.
-    let parts: [(_, Part); 5] = [
+    let parts: [(_, RestartPhase); 5] = [
         ("calm", |it| it.killed - CALM..it.killed - UNDER_WAY),
         ("restart", |it| it.killed + FAILOVER..it.end()),
         ("opening", |it| it.killed + FAILOVER..it.back),

@@ -8,16 +8,16 @@ use axum::http::Method;
 use serde_json::json;
 use testkit::local_cluster::command;
 
-use super::http::Http;
-use super::members::Members;
+use super::http::HttpLoadConnection;
+use super::members::BaselineProcesses;
 use super::target::ServedError;
-use super::way::Way;
+use super::way::WriteConnection;
 
 /// Counters for each partition that are written before the measurement, so that all partitions have a leader.
 const FIRST_WRITES: u64 = 16;
 
 /// The addresses of a node.
-struct Node {
+struct RestateAddresses {
     fabric: SocketAddr,
     admin: SocketAddr,
     ingress: SocketAddr,
@@ -28,7 +28,7 @@ pub(super) async fn start(
     packages: &Path,
     count: u16,
     partitions: u32,
-) -> Result<Members, ServedError> {
+) -> Result<BaselineProcesses, ServedError> {
     let architecture = if env::consts::ARCH == "aarch64" { "arm64" } else { "x64" };
     let package = format!("@restatedev/restate-server-linux-{architecture}");
     let server = packages.join("node_modules").join(&package).join("bin/restate-server");
@@ -38,10 +38,10 @@ pub(super) async fn start(
             packages.display()
         )));
     }
-    let (mut members, mut nodes) = (Members::new()?, Vec::new());
+    let (mut members, mut nodes) = (BaselineProcesses::new()?, Vec::new());
     for _ in 0..count {
         let mut port = || members.ports.reserve();
-        nodes.push(Node { fabric: port()?, admin: port()?, ingress: port()? });
+        nodes.push(RestateAddresses { fabric: port()?, admin: port()?, ingress: port()? });
     }
     for (index, node) in nodes.iter().enumerate() {
         let file = members.folder().join(format!("n{index}.toml"));
@@ -55,7 +55,7 @@ pub(super) async fn start(
     }
     deploy(&mut members, packages, nodes[0].admin).await?;
     for url in members.urls.clone() {
-        let way = Way::Http(Http::restate(&url));
+        let way = WriteConnection::Http(HttpLoadConnection::restate(&url));
         members.wait_for_writes(way, FIRST_WRITES * u64::from(partitions)).await?;
     }
     Ok(members)
@@ -63,7 +63,7 @@ pub(super) async fn start(
 
 /// Starts the process of the counter, and registers it.
 async fn deploy(
-    members: &mut Members,
+    members: &mut BaselineProcesses,
     packages: &Path,
     admin: SocketAddr,
 ) -> Result<(), ServedError> {
@@ -72,7 +72,7 @@ async fn deploy(
     node.arg(address.port().to_string()).current_dir(packages);
     members.spawn(node.envs([("NODE_ENV", "production"), ("RESTATE_LOGGING", "ERROR")]))?;
 
-    let mut admin = Http::new(&admin.to_string(), "");
+    let mut admin = HttpLoadConnection::new(&admin.to_string(), "");
     let deployment = json!({ "uri": format!("http://{address}"), "force": true }).to_string();
     let register = async || {
         let (status, body) =
@@ -83,8 +83,8 @@ async fn deploy(
 }
 
 /// Returns the settings of a node. As in roost, a write is acknowledged once a majority has synced it.
-fn settings(nodes: &[Node], index: usize, partitions: u32) -> String {
-    let Node { fabric, admin, ingress } = nodes[index];
+fn settings(nodes: &[RestateAddresses], index: usize, partitions: u32) -> String {
+    let RestateAddresses { fabric, admin, ingress } = nodes[index];
     let peers: Vec<_> = nodes.iter().map(|it| format!("http://{}", it.fabric)).collect();
     let (is_first, majority) = (index == 0, nodes.len() / 2 + 1);
     format!(

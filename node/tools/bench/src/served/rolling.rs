@@ -12,16 +12,16 @@ use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::audience::Audience;
+use super::audience::SubscriberPool;
 use super::broadcast::By;
 use super::latency::Latencies;
-use super::map::{Map, Until};
-use super::pace::Pace;
-use super::reader::Received;
-use super::spawned::Spawned;
+use super::map::{ReportedShardMap, SettleCondition};
+use super::pace::SendSchedule;
+use super::reader::ReceivedPosts;
+use super::spawned::SpawnedCluster;
 use super::target::{ServedError, Target};
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// How long posts are published before each restart, and after the last one.
 const CALM: Duration = Duration::from_secs(2);
@@ -54,15 +54,16 @@ pub(crate) struct Rolling {
 
 impl Rolling {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let (cluster, mut spawned) = self.target.spawn("its nodes are restarted", progress).await?;
         let (author, people) = self.by.people(self.sockets, &cluster, progress).await?;
         let (urls, known) = watch::channel(spawned.urls());
         let channel = |of: &_| self.by.channel(&author, of);
         let first = &spawned.urls()[..1];
-        let audience = Audience::open_at(first, Some(&known), &people, channel, progress).await?;
-        let pace = Pace::until_stopped(Some(self.rate), Duration::ZERO);
+        let audience =
+            SubscriberPool::open_at(first, Some(&known), &people, channel, progress).await?;
+        let pace = SendSchedule::until_stopped(Some(self.rate), Duration::ZERO);
         let restart = async {
             let signals = self.restart(&mut spawned, &cluster.token, &urls, progress).await;
             pace.stop();
@@ -77,10 +78,10 @@ impl Rolling {
     /// Restarts the nodes, each when all shards serve again. Returns when each got its signal.
     async fn restart(
         &self,
-        spawned: &mut Spawned,
+        spawned: &mut SpawnedCluster,
         token: &str,
         urls: &watch::Sender<Vec<String>>,
-        progress: &Progress,
+        progress: &BenchProgress,
     ) -> Result<Vec<Instant>, ServedError> {
         let mut signals = Vec::new();
         for name in spawned.names().iter().cycle().take(self.restarts.into()) {
@@ -91,7 +92,7 @@ impl Rolling {
             urls.send_replace(spawned.urls());
             spawned.wait_for_all().await?;
             urls.send_replace(spawned.urls());
-            Map::settled(&spawned.urls(), token, Until::AtRest).await?;
+            ReportedShardMap::settled(&spawned.urls(), token, SettleCondition::AtRest).await?;
         }
         progress.sleep("publishing", CALM).await;
         Ok(signals)
@@ -102,7 +103,7 @@ impl Rolling {
 async fn publish(
     token: &str,
     urls: &watch::Receiver<Vec<String>>,
-    pace: &Pace,
+    pace: &SendSchedule,
 ) -> Result<u64, ServedError> {
     let mut number = 0;
     while pace.due().await.is_some() {
@@ -115,7 +116,7 @@ async fn publish(
     Ok(number)
 }
 
-fn figures(signals: &[Instant], posts: u64, all: &[Received]) -> Vec<Figure> {
+fn figures(signals: &[Instant], posts: u64, all: &[ReceivedPosts]) -> Vec<Figure> {
     let (mut lost, mut duplicates, mut took) = (0, 0, Latencies::default());
     for received in all {
         let distinct = received.posts.iter().map(|it| it.0).collect::<BTreeSet<_>>().len() as u64;

@@ -16,7 +16,7 @@ use tokio_rustls::TlsConnector;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
-use super::way::{ANSWER_MAX, NO_ANSWER, Outcome, Write, done, judge};
+use super::way::{ANSWER_MAX, NO_ANSWER, ProbeOutcome, ProbeWrite, done, judge};
 use super::wire::{connect, connect_securely};
 
 /// A node's ping, and the client's answer to it.
@@ -29,24 +29,24 @@ const WAITING_MAX: usize = 4_096;
 const COMMANDS_MAX: usize = 64;
 
 /// A request to a probe, and the channel for its answer.
-type Asked = (Request, oneshot::Sender<Outcome>);
+type PendingProbeRequest = (ProbeRequest, oneshot::Sender<ProbeOutcome>);
 
 /// A request to a probe.
-enum Request {
-    Write(Write),
+enum ProbeRequest {
+    Write(ProbeWrite),
     /// Reads the probe with this number.
     Read(u64),
 }
 
 /// A connection to one node, that many use.
 #[derive(Clone)]
-pub(super) struct Socket {
-    requests: mpsc::Sender<Asked>,
+pub(super) struct MultiplexedSocket {
+    requests: mpsc::Sender<PendingProbeRequest>,
     /// What moves the bytes. It ends with the last clone.
     _connection: Arc<JoinSet<()>>,
 }
 
-impl Socket {
+impl MultiplexedSocket {
     /// Connects and authenticates. A broken connection is not reopened.
     pub(super) async fn open(
         url: &str,
@@ -76,31 +76,33 @@ impl Socket {
     }
 
     /// Sends a write, and waits for the answer.
-    pub(super) async fn write(&self, write: &Write) -> Outcome {
-        self.ask(Request::Write(write.clone())).await
+    pub(super) async fn write(&self, write: &ProbeWrite) -> ProbeOutcome {
+        self.ask(ProbeRequest::Write(write.clone())).await
     }
 
     /// Asks how often a probe was written, and waits for the answer.
-    pub(super) async fn read(&self, probe: u64) -> Outcome {
-        self.ask(Request::Read(probe)).await
+    pub(super) async fn read(&self, probe: u64) -> ProbeOutcome {
+        self.ask(ProbeRequest::Read(probe)).await
     }
 
-    async fn ask(&self, request: Request) -> Outcome {
+    async fn ask(&self, request: ProbeRequest) -> ProbeOutcome {
         let (sender, outcome) = oneshot::channel();
         if self.requests.send((request, sender)).await.is_err() {
-            return Outcome::Again("no_connection".to_owned());
+            return ProbeOutcome::Again("no_connection".to_owned());
         }
         match timeout(ANSWER_MAX, outcome).await {
             Ok(Ok(outcome)) => outcome,
-            Ok(Err(_)) => Outcome::Again("connection_broken".to_owned()),
-            Err(_late) => Outcome::Again(NO_ANSWER.to_owned()),
+            Ok(Err(_)) => ProbeOutcome::Again("connection_broken".to_owned()),
+            Err(_late) => ProbeOutcome::Again(NO_ANSWER.to_owned()),
         }
     }
 }
 
 /// Sends requests, and passes each reply to its caller, until one side has ended.
-async fn converse<S>(mut wire: WebSocketStream<S>, mut requests: mpsc::Receiver<Asked>)
-where
+async fn converse<S>(
+    mut wire: WebSocketStream<S>,
+    mut requests: mpsc::Receiver<PendingProbeRequest>,
+) where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let (mut waiting, mut last) = (BTreeMap::new(), 1);
@@ -144,19 +146,19 @@ where
 
 /// A command of the protocol. What the bench does itself costs the nodes time on their cores.
 #[derive(Serialize)]
-struct Command<'a> {
+struct RpcCommandFrame<'a> {
     id: u64,
-    rpc: Rpc<'a>,
+    rpc: RpcFrame<'a>,
 }
 
 #[derive(Serialize)]
-struct Rpc<'a> {
+struct RpcFrame<'a> {
     method: &'static str,
-    data: Data<'a>,
+    data: ProbeRpcData<'a>,
 }
 
 #[derive(Serialize)]
-struct Data<'a> {
+struct ProbeRpcData<'a> {
     number: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     value: Option<&'a str>,
@@ -166,53 +168,53 @@ struct Data<'a> {
 
 /// What a command is answered with.
 #[derive(Deserialize)]
-struct Reply<'a> {
+struct RpcReplyFrame<'a> {
     id: Option<u64>,
-    rpc: Option<Replied>,
+    rpc: Option<RpcResult>,
     #[serde(borrow)]
-    error: Option<Refused<'a>>,
+    error: Option<RpcErrorFrame<'a>>,
 }
 
 #[derive(Deserialize)]
-struct Replied {
+struct RpcResult {
     data: Value,
 }
 
 /// Why a command was refused.
 #[derive(Deserialize)]
-pub(super) struct Refused<'a> {
+pub(super) struct RpcErrorFrame<'a> {
     #[serde(borrow)]
     message: Cow<'a, str>,
 }
 
-impl Refused<'_> {
+impl RpcErrorFrame<'_> {
     /// Its message begins with a code.
-    pub(super) fn outcome(&self) -> Outcome {
+    pub(super) fn outcome(&self) -> ProbeOutcome {
         judge(self.message.split(':').next().unwrap_or_default())
     }
 }
 
-fn command(id: u64, request: &Request) -> String {
+fn command(id: u64, request: &ProbeRequest) -> String {
     let (method, data) = match request {
-        Request::Write(Write { probe, value, key }) => {
-            let data = Data { number: *probe, value: Some(value), idempotency_key: key };
+        ProbeRequest::Write(ProbeWrite { probe, value, key }) => {
+            let data = ProbeRpcData { number: *probe, value: Some(value), idempotency_key: key };
             ("WriteProbe", data)
         }
-        Request::Read(probe) => {
-            ("ReadProbe", Data { number: *probe, value: None, idempotency_key: "" })
+        ProbeRequest::Read(probe) => {
+            ("ReadProbe", ProbeRpcData { number: *probe, value: None, idempotency_key: "" })
         }
     };
-    let command = Command { id, rpc: Rpc { method, data } };
+    let command = RpcCommandFrame { id, rpc: RpcFrame { method, data } };
     serde_json::to_string(&command).expect("numbers and texts")
 }
 
 /// Passes each reply to its caller.
 fn hear(
     frame: &str,
-    waiting: &mut BTreeMap<u64, oneshot::Sender<Outcome>>,
+    waiting: &mut BTreeMap<u64, oneshot::Sender<ProbeOutcome>>,
 ) -> Result<(), serde_json::Error> {
     for line in frame.lines() {
-        let Reply { id, rpc, error } = serde_json::from_str(line)?;
+        let RpcReplyFrame { id, rpc, error } = serde_json::from_str(line)?;
         let Some(asks) = id.and_then(|id| waiting.remove(&id)) else { continue };
         let outcome = match error {
             Some(refused) => refused.outcome(),

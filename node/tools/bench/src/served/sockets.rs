@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
-use boot::world::{self, Used};
+use boot::world::{self, TimeUsage};
 use clap::Args;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
 use super::latency::Latencies;
-use super::socket::Socket;
-use super::spawned::Spawned;
-use super::target::{Cluster, ServedError, Target};
-use super::way::{Outcome, Write};
+use super::socket::MultiplexedSocket;
+use super::spawned::SpawnedCluster;
+use super::target::{ServedError, Target, TargetCluster};
+use super::way::{ProbeOutcome, ProbeWrite};
 use super::wire::trust;
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// How many are opened at the same time.
 const OPENING: u64 = 64;
@@ -43,28 +43,29 @@ pub(crate) struct Sockets {
 
 /// What came of opening them.
 #[derive(Default)]
-struct Opened {
-    sockets: Vec<Socket>,
+struct OpenedSockets {
+    sockets: Vec<MultiplexedSocket>,
     took: Latencies,
     errors: u64,
 }
 
 impl Sockets {
     /// Opens them, waits, and asks each for a write.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
         progress.sleep("letting nodes rest", REST).await;
         let (used, resident) = (
-            || cluster.spawned.as_ref().map(Spawned::used),
-            || cluster.spawned.as_ref().map(Spawned::resident_bytes),
+            || cluster.spawned.as_ref().map(SpawnedCluster::used),
+            || cluster.spawned.as_ref().map(SpawnedCluster::resident_bytes),
         );
         let tls = cluster.spawned.as_ref().filter(|_| self.tls);
         let tls = tls.map(|it| trust(&it.certificate())).transpose()?;
-        let (began, before, bytes_before) = (Used::now(), used(), resident());
+        let (began, before, bytes_before) = (TimeUsage::now(), used(), resident());
         progress.begin_items("opening sockets", self.count);
-        let Opened { sockets, took, errors } = self.open(&cluster, tls.as_ref(), progress).await;
-        let lasted = Used::now().since(began).wall;
+        let OpenedSockets { sockets, took, errors } =
+            self.open(&cluster, tls.as_ref(), progress).await;
+        let lasted = TimeUsage::now().since(began).wall;
         let spent = before.zip(used()).map(|(before, after)| after.since(before).cpu);
         progress.sleep("letting nodes rest", REST).await;
         let bytes = bytes_before.zip(resident());
@@ -96,13 +97,13 @@ impl Sockets {
 
     async fn open(
         &self,
-        cluster: &Cluster,
+        cluster: &TargetCluster,
         tls: Option<&TlsConnector>,
-        progress: &Progress,
-    ) -> Opened {
+        progress: &BenchProgress,
+    ) -> OpenedSockets {
         let mut urls = cluster.map.urls.values().cycle();
         let mut left = self.count;
-        let (mut opening, mut all) = (JoinSet::new(), Opened::default());
+        let (mut opening, mut all) = (JoinSet::new(), OpenedSockets::default());
         loop {
             while left > 0 && (opening.len() as u64) < OPENING {
                 let Some(url) = urls.next().cloned() else { return all };
@@ -110,7 +111,7 @@ impl Sockets {
                 left -= 1;
                 opening.spawn(async move {
                     let began = Instant::now();
-                    (Socket::open(&url, &token, tls.as_ref()).await, began.elapsed())
+                    (MultiplexedSocket::open(&url, &token, tls.as_ref()).await, began.elapsed())
                 });
             }
             let opened = opening.join_next().await;
@@ -135,12 +136,12 @@ impl Sockets {
 }
 
 /// How many of them do not take a write any more.
-async fn lost(sockets: Vec<Socket>, progress: &Progress) -> u64 {
+async fn lost(sockets: Vec<MultiplexedSocket>, progress: &BenchProgress) -> u64 {
     progress.begin_items("writing through each socket", sockets.len() as u64);
     let mut lost = 0;
     for (probe, socket) in (0..).zip(sockets) {
-        let write = Write { probe, value: "".into(), key: String::new() };
-        if !matches!(socket.write(&write).await, Outcome::Done(_)) {
+        let write = ProbeWrite { probe, value: "".into(), key: String::new() };
+        if !matches!(socket.write(&write).await, ProbeOutcome::Done(_)) {
             lost += 1;
         }
         progress.advance();

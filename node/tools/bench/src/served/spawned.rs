@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
-use boot::world::{self, Used};
-use testkit::local_cluster::{DevCluster, Process, Signal, memory_bytes};
+use boot::world::{self, TimeUsage};
+use testkit::local_cluster::{DevCluster, OwnedProcess, Signal, memory_bytes};
 use tokio::time::sleep;
 
-use crate::scratch::Scratch;
+use crate::scratch::BenchFolder;
 
 /// How long a cluster may take to serve, and a node to come back or to end.
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -17,13 +17,13 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// `roost dev` with several nodes, in a folder of its own.
-pub(super) struct Spawned {
+pub(super) struct SpawnedCluster {
     // Dropped before its folder.
     dev: Box<DevCluster>,
-    folder: Scratch,
+    folder: BenchFolder,
 }
 
-impl Spawned {
+impl SpawnedCluster {
     /// Starts `nodes` nodes with more environment variables, and waits until they serve.
     pub(super) async fn start(
         program: &Path,
@@ -31,7 +31,7 @@ impl Spawned {
         shards: u32,
         variables: &[(&str, &str)],
     ) -> io::Result<Self> {
-        let folder = Scratch::new()?;
+        let folder = BenchFolder::new()?;
         let dev = DevCluster::start(program, folder.path(), nodes.into(), |command| {
             // People are made to publish, not to be hard to impersonate.
             command.envs([("ROOST_ARGON2_MEMORY_KIB", "8"), ("ROOST_ARGON2_ITERATIONS", "1")]);
@@ -44,7 +44,7 @@ impl Spawned {
     }
 
     /// Starts one more node with an empty folder, and waits until it serves. Returns it with its URL.
-    pub(super) async fn join(&mut self, name: &str) -> io::Result<(Process, String)> {
+    pub(super) async fn join(&mut self, name: &str) -> io::Result<(OwnedProcess, String)> {
         let log = self.folder.path().join(format!("{name}.log"));
         let (mut node, url) = self.dev.join(name, name, &log)?;
         let serves = || match (node.0.try_wait()?, fs::read_to_string(&log)?) {
@@ -55,7 +55,7 @@ impl Spawned {
         Ok((node, url))
     }
 
-    /// The names of its nodes, in the order of [`Spawned::urls`].
+    /// The names of its nodes, in the order of [`SpawnedCluster::urls`].
     pub(super) fn names(&self) -> Vec<String> {
         self.dev.nodes.keys().cloned().collect()
     }
@@ -81,15 +81,15 @@ impl Spawned {
     }
 
     /// Resource usage of all its nodes, without those that were killed.
-    pub(super) fn used(&self) -> Used {
-        let all = self.pids().filter_map(Used::by);
-        let none = Used { cpu: Duration::ZERO, wall: Used::now().wall };
-        all.fold(none, |sum, one| Used { cpu: sum.cpu + one.cpu, wall: sum.wall })
+    pub(super) fn used(&self) -> TimeUsage {
+        let all = self.pids().filter_map(TimeUsage::by);
+        let none = TimeUsage { cpu: Duration::ZERO, wall: TimeUsage::now().wall };
+        all.fold(none, |sum, one| TimeUsage { cpu: sum.cpu + one.cpu, wall: sum.wall })
     }
 
     /// CPU time of the nodes' child processes, such as `media-worker`.
     pub(super) fn used_by_children(&self) -> Duration {
-        self.pids().filter_map(Used::by_children).map(|it| it.cpu).sum()
+        self.pids().filter_map(TimeUsage::by_children).map(|it| it.cpu).sum()
     }
 
     /// Memory of all of its nodes that is in use now, in bytes.
@@ -141,7 +141,7 @@ impl Spawned {
 }
 
 /// Shuts down a node that has joined.
-pub(super) async fn stop(mut node: Process) -> io::Result<()> {
+pub(super) async fn stop(mut node: OwnedProcess) -> io::Result<()> {
     node.signal(Signal::TERM)?;
     until("the new node does not end in time", || Ok(node.0.try_wait()?.is_some())).await
 }

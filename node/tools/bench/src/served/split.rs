@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::operator::Operator;
-use super::phases::Phases;
+use super::operator::BenchOperatorClient;
+use super::phases::PhasedWriters;
 use super::target::{ServedError, Target};
 use crate::figure::Figure;
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Concurrent clients: enough that a shard that pauses does not hold up the writes to the others.
-const IN_FLIGHT: u16 = 512;
+const SPLIT_IN_FLIGHT: u16 = 512;
 
 /// Splits each shard once. Clients keep writing to all nodes, and retry nothing.
 #[derive(Args, Clone, Debug)]
@@ -30,14 +30,15 @@ pub(crate) struct Split {
 
 impl Split {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, _spawned) = self.target.spawn("its shards are split", progress).await?;
-        let mut phases = Phases::start(&cluster, Some(self.rate), IN_FLIGHT, progress).await;
+        let mut phases =
+            PhasedWriters::start(&cluster, Some(self.rate), SPLIT_IN_FLIGHT, progress).await;
         let nodes = cluster.map.names.values().zip(cluster.map.urls.values());
         for (shard, (name, url)) in cluster.map.leaders.keys().zip(nodes.cycle()) {
             progress.within(format!("shard {}: ", shard.0));
             phases.calm(Duration::from_secs(self.seconds)).await;
-            let operator = Operator::new(url, &cluster.token)?;
+            let operator = BenchOperatorClient::new(url, &cluster.token)?;
             phases.during("split", operator.split(*shard)).await?;
             // The new shard joins a shared group, which must not count as calm.
             phases.during("migration", operator.rebalanced(name)).await?;

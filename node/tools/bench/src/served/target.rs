@@ -7,16 +7,16 @@ use axum::http::Method;
 use boot::world;
 use clap::Args;
 use client::api::{Api, ApiError, Call};
-use client::operate::proof::{Proof, ProofError};
+use client::operate::proof::{OperatorCredentials, ProofError};
 use serde_json::json;
 
-use super::map::{Map, Until};
-use super::members::Members;
+use super::map::{ReportedShardMap, SettleCondition};
+use super::members::BaselineProcesses;
 use super::program::roost;
-use super::spawned::Spawned;
+use super::spawned::SpawnedCluster;
 use super::{etcd, restate};
 use crate::import::ImportError;
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Which cluster is measured.
 #[derive(Args, Clone, Debug)]
@@ -32,7 +32,7 @@ pub(super) struct Target {
     )]
     to: Vec<String>,
     #[command(flatten)]
-    proof: Proof,
+    proof: OperatorCredentials,
     /// Starts a temporary cluster of this many nodes on this machine, 1 to 9.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=9))]
     spawn: Option<u16>,
@@ -49,13 +49,13 @@ pub(super) struct Target {
 }
 
 /// A cluster that answers.
-pub(super) struct Cluster {
+pub(super) struct TargetCluster {
     /// The processes, if they were started for this.
-    pub(super) spawned: Option<Spawned>,
+    pub(super) spawned: Option<SpawnedCluster>,
     /// The operator's token.
     pub(super) token: String,
     /// The leader of each shard.
-    pub(super) map: Map,
+    pub(super) map: ReportedShardMap,
 }
 
 /// Why nothing was measured.
@@ -92,8 +92,8 @@ impl Target {
     /// Starts an etcd cluster instead, if one is to be started, and yields where it serves.
     pub(super) async fn open_etcd(
         &self,
-        progress: &Progress,
-    ) -> Result<(Option<Members>, Vec<String>), ServedError> {
+        progress: &BenchProgress,
+    ) -> Result<(Option<BaselineProcesses>, Vec<String>), ServedError> {
         let Some(count) = self.spawn else { return Ok((None, self.to.clone())) };
         progress.begin(format!("starting etcd with {}", nodes(count)));
         let members = etcd::start(count).await?;
@@ -105,8 +105,8 @@ impl Target {
     pub(super) async fn open_restate(
         &self,
         packages: &Path,
-        progress: &Progress,
-    ) -> Result<Members, ServedError> {
+        progress: &BenchProgress,
+    ) -> Result<BaselineProcesses, ServedError> {
         let missing = "name a number of nodes with --spawn: the benchmark starts Restate itself";
         let count = self.spawn.ok_or_else(|| ServedError::Other(missing.to_owned()))?;
         progress.begin(format!("starting Restate with {}", nodes(count)));
@@ -117,8 +117,8 @@ impl Target {
     pub(super) async fn spawn(
         &self,
         why: &str,
-        progress: &Progress,
-    ) -> Result<(Cluster, Spawned), ServedError> {
+        progress: &BenchProgress,
+    ) -> Result<(TargetCluster, SpawnedCluster), ServedError> {
         if self.spawn.is_none() {
             return Err(ServedError::Other(format!("name a number of nodes with --spawn: {why}")));
         }
@@ -128,32 +128,35 @@ impl Target {
     }
 
     /// Starts the cluster, if that was asked for, and fetches its leaders.
-    pub(super) async fn open(&self, progress: &Progress) -> Result<Cluster, ServedError> {
+    pub(super) async fn open(
+        &self,
+        progress: &BenchProgress,
+    ) -> Result<TargetCluster, ServedError> {
         let spawned = match self.spawn {
             Some(count) => {
                 progress.begin(format!("starting {}", nodes(count)));
                 let program = self.program.clone().map_or_else(roost, Ok)?;
-                Some(Spawned::start(&program, count, self.shards, &self.variables).await?)
+                Some(SpawnedCluster::start(&program, count, self.shards, &self.variables).await?)
             }
             None => None,
         };
         let (urls, proof) = match &spawned {
-            Some(spawned) => (spawned.urls(), Proof::of(spawned.secret())),
+            Some(spawned) => (spawned.urls(), OperatorCredentials::of(spawned.secret())),
             None => (self.to.clone(), self.proof.clone()),
         };
         let token = proof.token()?.text().to_owned();
         let (until, waiting) = match &spawned {
-            Some(_) => (Until::AtRest, "waiting until leaders are spread as planned"),
-            None => (Until::Serving, "waiting until every shard has a leader"),
+            Some(_) => (SettleCondition::AtRest, "waiting until leaders are spread as planned"),
+            None => (SettleCondition::Serving, "waiting until every shard has a leader"),
         };
         progress.begin(waiting);
-        let map = Map::settled(&urls, &token, until).await?;
-        Ok(Cluster { spawned, token, map })
+        let map = ReportedShardMap::settled(&urls, &token, until).await?;
+        Ok(TargetCluster { spawned, token, map })
     }
 }
 
 /// Registers an account as the operator, and yields its token.
-pub(super) async fn register(api: &Api, cluster: &Cluster) -> Result<String, ServedError> {
+pub(super) async fn register(api: &Api, cluster: &TargetCluster) -> Result<String, ServedError> {
     let name = world::id().to_string();
     let body = Some(json!({ "handle": format!("b{}", &name[10..]), "password": name }));
     let (method, path, key) = (Method::POST, "/v2/operator/accounts".to_owned(), name);

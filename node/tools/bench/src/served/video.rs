@@ -6,7 +6,7 @@ use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use axum::http::Method;
-use boot::world::{self, Used};
+use boot::world::{self, TimeUsage};
 use clap::Args;
 use client::api::{Api, ApiError, Call};
 use media::video::NICENESS;
@@ -16,11 +16,11 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
 use super::program::roost;
-use super::spawned::Spawned;
-use super::target::{Cluster, ServedError, Target, register};
+use super::spawned::SpawnedCluster;
+use super::target::{ServedError, Target, TargetCluster, register};
 use crate::figure::Figure;
-use crate::progress::Progress;
-use crate::scratch::Scratch;
+use crate::progress::BenchProgress;
+use crate::scratch::BenchFolder;
 
 /// Poll interval for the state of a video.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -51,22 +51,22 @@ pub(crate) struct Video {
 
 /// What roost says of a video.
 #[derive(Deserialize)]
-struct Watched {
+struct VideoStatusBody {
     state: String,
     reason: Option<String>,
     is_playable: bool,
-    renditions: Vec<Rendition>,
+    renditions: Vec<RenditionBody>,
 }
 
 #[derive(Deserialize)]
-struct Rendition {
+struct RenditionBody {
     width: u32,
     height: u32,
     bits_per_second_max: u32,
 }
 
 /// An account that uploads clips.
-struct Uploader {
+struct ClipUploader {
     api: Api,
     url: String,
     /// The file with its token.
@@ -75,17 +75,17 @@ struct Uploader {
 
 impl Video {
     /// Measures both in turns.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
-        let scratch = Scratch::new()?;
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
+        let scratch = BenchFolder::new()?;
         progress.begin("generating a clip");
         let clip = scratch.path().join("clip.mp4");
         ffmpeg(&clip_arguments(self.seconds), &clip).await?;
         let cluster = self.target.open(progress).await?;
-        let uploader = Uploader::new(&cluster, scratch.path()).await?;
+        let uploader = ClipUploader::new(&cluster, scratch.path()).await?;
         let mut figures = Vec::new();
         for round in 1..=self.rounds {
             progress.begin(format!("round {round} of {}: roost", self.rounds));
-            let used = || cluster.spawned.as_ref().map(Spawned::used_by_children);
+            let used = || cluster.spawned.as_ref().map(SpawnedCluster::used_by_children);
             let before = used();
             let (playable, ready, renditions) = uploader.measure(&clip).await?;
             figures.push(figure("roost", "playable", playable));
@@ -104,8 +104,8 @@ impl Video {
     }
 }
 
-impl Uploader {
-    async fn new(cluster: &Cluster, folder: &Path) -> Result<Self, ServedError> {
+impl ClipUploader {
+    async fn new(cluster: &TargetCluster, folder: &Path) -> Result<Self, ServedError> {
         let url = cluster.map.urls.values().next().expect("a cluster has nodes").clone();
         let api = Api::new(&url)?;
         let token = folder.join("token");
@@ -117,7 +117,7 @@ impl Uploader {
     async fn measure(
         &self,
         clip: &Path,
-    ) -> Result<(Duration, Duration, Vec<Rendition>), ServedError> {
+    ) -> Result<(Duration, Duration, Vec<RenditionBody>), ServedError> {
         let began = Instant::now();
         let mut put = Command::new(roost()?);
         put.args(["files", "put", "--to", &self.url, "--token-file"]).arg(&self.token).arg(clip);
@@ -143,12 +143,12 @@ impl Uploader {
     }
 
     /// How far a video is. None before its file is recognised as a video.
-    async fn look(&self, video: &str) -> Result<Option<Watched>, ServedError> {
+    async fn look(&self, video: &str) -> Result<Option<VideoStatusBody>, ServedError> {
         let (path, key) = (format!("/v2/videos/{video}"), world::id().to_string());
         let token = std::fs::read_to_string(&self.token)?;
         let call = Call { method: Method::GET, path, token: Some(token), key, body: None };
         match self.api.send(&call).await {
-            Ok(watched) => Ok(Some(serde_json::from_value::<Watched>(watched)?)),
+            Ok(watched) => Ok(Some(serde_json::from_value::<VideoStatusBody>(watched)?)),
             Err(ApiError::Refused { status: 404, .. }) => Ok(None),
             Err(error) => Err(error.into()),
         }
@@ -176,7 +176,7 @@ async fn said(command: &mut Command) -> Result<Output, ServedError> {
 
 /// CPU time of this process's children that have exited.
 pub(crate) fn used_by_children() -> Duration {
-    Used::by_children(std::process::id().cast_signed()).map_or(Duration::ZERO, |it| it.cpu)
+    TimeUsage::by_children(std::process::id().cast_signed()).map_or(Duration::ZERO, |it| it.cpu)
 }
 
 /// What generates a test picture with a tone.
@@ -190,9 +190,10 @@ fn clip_arguments(seconds: u32) -> Vec<String> {
 }
 
 /// What makes all renditions of a clip at once, and its sound last, with the settings of `media-worker`.
-fn ladder_arguments(clip: &Path, renditions: &[Rendition]) -> Vec<String> {
+fn ladder_arguments(clip: &Path, renditions: &[RenditionBody]) -> Vec<String> {
     let mut arguments = vec!["-i".to_owned(), clip.display().to_string()];
-    for (number, Rendition { width, height, bits_per_second_max }) in renditions.iter().enumerate()
+    for (number, RenditionBody { width, height, bits_per_second_max }) in
+        renditions.iter().enumerate()
     {
         let text = format!(
             "-map 0:v -vf scale={width}:{height}:flags=bicubic -c:v libx264 -preset veryfast -crf 23 \

@@ -17,11 +17,11 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
 use super::files::{BUCKET, failed, service};
-use super::operator::Operator;
+use super::operator::BenchOperatorClient;
 use super::program::locate;
 use super::target::{ServedError, Target, register};
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Events of a request: what the clients of `PostHog` send by default.
 const BATCH_EVENTS: u64 = 100;
@@ -59,13 +59,14 @@ pub(crate) struct Warehouse {
 
 impl Warehouse {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let duckdb = locate(&self.duckdb)?;
         let section = format!("{{duckdb = {}}}", json!(duckdb)).leak();
         let target = self.target.with_variable("ROOST_WAREHOUSE", section);
         let (cluster, spawned) = target.spawn("it fills the warehouse", progress).await?;
         let (urls, events) = (spawned.urls(), self.events / BATCH_EVENTS * BATCH_EVENTS);
-        let (api, operator) = (Api::any(&urls)?, Operator::new(&urls[0], &cluster.token)?);
+        let (api, operator) =
+            (Api::any(&urls)?, BenchOperatorClient::new(&urls[0], &cluster.token)?);
         let token = register(&api, &cluster).await?;
         let me = api.send(&call(Method::GET, "/v2/me", &token)).await?;
         let settings = json!({ "owner": me["user"], "bucket": BUCKET, "load_seconds": 10 });
@@ -165,7 +166,7 @@ async fn download(url: &str, token: &str, folder: &Path) -> Result<u64, ServedEr
 
 /// The time of the first query, which fetches the files, and the medians of the node and of `DuckDB` alone, in turns.
 async fn compare(
-    operator: &Operator,
+    operator: &BenchOperatorClient,
     duckdb: &Path,
     folder: &Path,
     events: u64,

@@ -5,14 +5,14 @@ use std::process::Command;
 use std::time::Duration;
 use std::{fs, io};
 
-use boot::world::Used;
-use testkit::local_cluster::{Ports, Process, command, memory_bytes};
+use boot::world::TimeUsage;
+use testkit::local_cluster::{OwnedProcess, ReservedPorts, command, memory_bytes};
 use tokio::time::{Instant, sleep};
 
 use super::latency::Latencies;
 use super::program::{locate, roost};
 use crate::figure::as_float;
-use crate::scratch::Scratch;
+use crate::scratch::BenchFolder;
 
 /// Longest wait for one file, or for both processes to rest.
 const TIMEOUT: Duration = Duration::from_hours(1);
@@ -42,17 +42,17 @@ const OFF: [&str; 8] = [
 const URLS: [&str; 4] = ["crashReportingURL", "globalAnnounceServer", "releasesURL", "urURL"];
 
 /// A metric with its value and unit.
-type Measured = (&'static str, f64, &'static str);
+type WatchMeasurement = (&'static str, f64, &'static str);
 
 /// Two devices.
-pub(super) struct Pair {
+pub(super) struct DevicePair {
     // Dropped before their folders.
-    processes: Vec<Process>,
-    homes: [Scratch; 2],
-    ports: Ports,
+    processes: Vec<OwnedProcess>,
+    homes: [BenchFolder; 2],
+    ports: ReservedPorts,
 }
 
-impl Pair {
+impl DevicePair {
     /// Starts two devices of an account.
     pub(super) fn of_roost(urls: &[String], token: &str) -> io::Result<Self> {
         let mut pair = Self::new()?;
@@ -112,7 +112,7 @@ impl Pair {
         tree: &Path,
         files: &[PathBuf],
         rest: Duration,
-    ) -> io::Result<Vec<Measured>> {
+    ) -> io::Result<Vec<WatchMeasurement>> {
         // Starting and connecting are not timed.
         self.change("ready".as_ref(), 0).await?;
         self.settle().await?;
@@ -139,8 +139,8 @@ impl Pair {
     }
 
     fn new() -> io::Result<Self> {
-        let homes = [Scratch::new()?, Scratch::new()?];
-        Ok(Self { processes: Vec::new(), homes, ports: Ports::default() })
+        let homes = [BenchFolder::new()?, BenchFolder::new()?];
+        Ok(Self { processes: Vec::new(), homes, ports: ReservedPorts::default() })
     }
 
     fn path(&self, device: usize, name: &str) -> PathBuf {
@@ -150,7 +150,7 @@ impl Pair {
     fn start(&mut self, command: &mut Command) -> io::Result<()> {
         let home = self.homes[self.processes.len()].path();
         fs::create_dir(home.join("files"))?;
-        self.processes.push(Process::start(command.current_dir(home), &home.join("log"))?);
+        self.processes.push(OwnedProcess::start(command.current_dir(home), &home.join("log"))?);
         Ok(())
     }
 
@@ -188,7 +188,7 @@ impl Pair {
 
     /// The share of a core that one device uses during a time, on average.
     async fn load(&self, time: Duration) -> f64 {
-        let cpu = |it: &Process| Some(Used::by(it.pid().as_raw_nonzero().get())?.cpu);
+        let cpu = |it: &OwnedProcess| Some(TimeUsage::by(it.pid().as_raw_nonzero().get())?.cpu);
         let used = || self.processes.iter().filter_map(cpu).sum::<Duration>();
         let before = used();
         sleep(time).await;

@@ -7,8 +7,8 @@ use clap::ValueEnum;
 use serde_json::Value;
 
 use super::etcd::Etcd;
-use super::http::Http;
-use super::socket::Socket;
+use super::http::HttpLoadConnection;
+use super::socket::MultiplexedSocket;
 
 /// Longest wait for an answer: above what a node allows itself.
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(15);
@@ -31,7 +31,7 @@ pub(super) const NO_ANSWER: &str = "no_answer";
 
 /// A write to a probe.
 #[derive(Clone, Debug)]
-pub struct Write {
+pub struct ProbeWrite {
     pub(super) probe: u64,
     pub(super) value: Arc<str>,
     /// Makes repeats harmless; empty for none.
@@ -40,7 +40,7 @@ pub struct Write {
 
 /// Outcome of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Outcome {
+pub enum ProbeOutcome {
     /// It is done: so often the probe has been written.
     Done(u64),
     /// It may be tried again; by its code whether it may have happened is known.
@@ -54,15 +54,15 @@ const PASSING: [&str; 6] =
     ["shard_moved", "outcome_unknown", "timeout", "overloaded", "not_ready", "too_many_requests"];
 
 /// The way to one node, or to all members of etcd.
-pub(super) enum Way {
+pub(super) enum WriteConnection {
     Etcd(Box<Etcd>),
-    Http(Http),
-    Socket(Socket),
+    Http(HttpLoadConnection),
+    Socket(MultiplexedSocket),
 }
 
-impl Way {
+impl WriteConnection {
     /// Sends a write, and waits for the answer.
-    pub(super) async fn write(&mut self, write: &Write) -> Outcome {
+    pub(super) async fn write(&mut self, write: &ProbeWrite) -> ProbeOutcome {
         match self {
             Self::Etcd(etcd) => etcd.write(write).await,
             Self::Http(http) => http.write(write).await,
@@ -72,18 +72,18 @@ impl Way {
 }
 
 /// Judges an answer by its code.
-pub(super) fn judge(code: &str) -> Outcome {
+pub(super) fn judge(code: &str) -> ProbeOutcome {
     if PASSING.contains(&code) {
-        Outcome::Again(code.to_owned())
+        ProbeOutcome::Again(code.to_owned())
     } else {
-        Outcome::Refused(code.to_owned())
+        ProbeOutcome::Refused(code.to_owned())
     }
 }
 
 /// What a write was answered with, or a read.
-pub(super) fn done(reply: &Value) -> Outcome {
+pub(super) fn done(reply: &Value) -> ProbeOutcome {
     reply
         .as_u64()
         .or_else(|| reply["writes"].as_u64())
-        .map_or_else(|| Outcome::Refused(reply.to_string()), Outcome::Done)
+        .map_or_else(|| ProbeOutcome::Refused(reply.to_string()), ProbeOutcome::Done)
 }

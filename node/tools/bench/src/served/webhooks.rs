@@ -19,10 +19,10 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::operator::Operator;
+use super::operator::BenchOperatorClient;
 use super::target::{ServedError, Target, register};
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 
 /// Accounts that publish at once.
 const AUTHORS: usize = 64;
@@ -45,16 +45,18 @@ pub(crate) struct Webhooks {
 }
 
 /// The ids that have arrived, and the number of repeats among the requests.
-type Received = Arc<Shared<(BTreeSet<Vec<u8>>, u64)>>;
+type ReceivedDeliveries = Arc<Shared<(BTreeSet<Vec<u8>>, u64)>>;
 
 impl Webhooks {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, spawned) =
             self.target.spawn("the receiver listens on loopback", progress).await?;
         let urls = spawned.urls();
-        let (api, operator) = (Api::any(&urls)?, Operator::new(&urls[0], &cluster.token)?);
-        let (listener, received) = (TcpListener::bind("127.0.0.1:0").await?, Received::default());
+        let (api, operator) =
+            (Api::any(&urls)?, BenchOperatorClient::new(&urls[0], &cluster.token)?);
+        let (listener, received) =
+            (TcpListener::bind("127.0.0.1:0").await?, ReceivedDeliveries::default());
         for name in ["live", "dead"] {
             let url = format!("http://{}/{name}", listener.local_addr()?);
             let settings = json!({ "url": url, "events": ["posts.published"] });
@@ -116,13 +118,17 @@ impl Webhooks {
     }
 
     /// Whether all events have arrived, and the log says so.
-    async fn is_done(&self, received: &Received, operator: &Operator) -> Result<bool, ServedError> {
+    async fn is_done(
+        &self,
+        received: &ReceivedDeliveries,
+        operator: &BenchOperatorClient,
+    ) -> Result<bool, ServedError> {
         Ok(received.with(|it| it.0.len() as u64) >= self.count
             && operator.get::<Value>("webhooks/live/deliveries").await?["counts"]["pending"] == 0)
     }
 }
 
-fn router(received: Received) -> Router {
+fn router(received: ReceivedDeliveries) -> Router {
     let accept = move |headers: HeaderMap, _body: Bytes| {
         if let Some(id) = headers.get("webhook-id") {
             received

@@ -10,12 +10,12 @@ use raft::group::Status;
 use raft::proposal::Member;
 use wal::GroupLog;
 
-use super::{Entry, Reign, bytes_of, owner, reign_of};
+use super::{AppliedEntry, Reign, bytes_of, owner, reign_of};
 
 /// The lost entries that a leader may still count, by group and member.
 #[derive(Default)]
 pub(super) struct LostEntries {
-    entries: BTreeMap<(u32, Member), Vec<Entry>>,
+    entries: BTreeMap<(u32, Member), Vec<AppliedEntry>>,
     /// The match index that each leader was last seen to have for each member.
     matched: BTreeMap<(u32, Reign, Member), u64>,
 }
@@ -26,7 +26,7 @@ impl LostEntries {
         let Some((member, last)) = owner(log).zip(log.last_index()) else { return };
         let entry = |index| {
             let bytes = bytes_of(log, index)?;
-            Some(Entry { index, reign: reign_of(&bytes)?, sum: crc32c::crc32c(&bytes) })
+            Some(AppliedEntry { index, reign: reign_of(&bytes)?, sum: crc32c::crc32c(&bytes) })
         };
         self.entries
             .entry((group, member))
@@ -47,7 +47,7 @@ impl LostEntries {
         }
     }
 
-    pub(super) fn contains(&self, group: u32, member: Member, entry: Entry) -> bool {
+    pub(super) fn contains(&self, group: u32, member: Member, entry: AppliedEntry) -> bool {
         self.entries.get(&(group, member)).is_some_and(|it| it.contains(&entry))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tasks::{Drift, NodeContext};
+use tasks::{ClockDrift, NodeContext};
 use wal::folder::Folder;
 use wal::memory::MemoryFolder;
 use wal::{Options, Write};
@@ -49,7 +49,7 @@ fn status(term: u64) -> Status {
 
 #[tokio::test]
 async fn a_member_that_begins_again_has_the_vote_that_it_gave() {
-    let now = NodeContext::new(0, Drift::default()).now();
+    let now = NodeContext::new(0, ClockDrift::default()).now();
     // The term of the vote in its log, what it says, and whether that is right after a vote in term 2.
     let cases = [
         (Some(2), 0, true),
@@ -60,7 +60,7 @@ async fn a_member_that_begins_again_has_the_vote_that_it_gave() {
         (Some(2), 1, false),
     ];
     for (stored, said, is_right) in cases {
-        let mut laws = Laws::default();
+        let mut laws = RaftInvariants::default();
         laws.logs.insert(NODE, (log(Some(2)), 1));
         laws.see(NODE, now, &status(2)).unwrap();
         laws.logs.insert(NODE, (log(stored), 1));
@@ -83,7 +83,7 @@ fn voters_change_without_a_joint_entry_only_if_all_majorities_meet() {
         (&[1, 2, 3, 4, 5], false),
     ];
     for (next, is_safe) in cases {
-        let mut laws = Laws::default();
+        let mut laws = RaftInvariants::default();
         laws.change(0, 0, &[voters(&[1, 2, 3])]).unwrap();
         assert_eq!(laws.change(0, 1, &[voters(next)]).is_ok(), is_safe, "{next:?}");
     }
@@ -98,7 +98,7 @@ fn reign() -> Reign {
 }
 
 /// Starts a member with a log that has an entry of this reign at index 1, or none.
-fn start(laws: &mut Laws, member: Member, entry: Option<Reign>) {
+fn start(laws: &mut RaftInvariants, member: Member, entry: Option<Reign>) {
     let append = entry.map(|(term, leader)| {
         let entry = [term.to_le_bytes(), leader.to_le_bytes()].concat();
         (0, Write::Append { first: 1, entries: vec![entry.into()] })
@@ -109,8 +109,8 @@ fn start(laws: &mut Laws, member: Member, entry: Option<Reign>) {
 }
 
 /// Three voters: the leader has its entry, the third member lacks it, and the follower has this one.
-fn three_voters(of_follower: Option<Reign>) -> Laws {
-    let mut laws = Laws::default();
+fn three_voters(of_follower: Option<Reign>) -> RaftInvariants {
+    let mut laws = RaftInvariants::default();
     laws.changed(0, 0, &[]).unwrap();
     laws.change(0, 0, &[BTreeSet::from([MEMBER, FOLLOWER, THIRD])]).unwrap();
     for (member, entry) in [(MEMBER, Some(reign())), (FOLLOWER, of_follower), (THIRD, None)] {
@@ -120,13 +120,13 @@ fn three_voters(of_follower: Option<Reign>) -> Laws {
 }
 
 /// The follower loses the end of its log, and has this entry afterwards.
-fn lose_tail(laws: &mut Laws, then: Option<Reign>) {
+fn lose_tail(laws: &mut RaftInvariants, then: Option<Reign>) {
     laws.forgets(NodeId(FOLLOWER.node));
     start(laws, FOLLOWER, then);
 }
 
-fn has_quorum(mut laws: Laws) -> bool {
-    laws.applied(Applied { node: NODE, group: 0, index: 1, reign: Some(reign()) }).is_ok()
+fn has_quorum(mut laws: RaftInvariants) -> bool {
+    laws.applied(AppliedPosition { node: NODE, group: 0, index: 1, reign: Some(reign()) }).is_ok()
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn an_entry_that_was_truncated_before_the_loss_does_not_count() {
 
 #[tokio::test]
 async fn a_withdrawn_acknowledgement_counts_only_for_what_had_committed() {
-    let now = NodeContext::new(0, Drift::default()).now();
+    let now = NodeContext::new(0, ClockDrift::default()).now();
     // The follower's match index at two moments, the commit index, and whether the entry may be applied.
     let cases = [([1, 1], 0, true), ([0, 0], 0, true), ([1, 0], 1, true), ([1, 0], 0, false)];
     for (indexes, committed, is_right) in cases {

@@ -19,4 +19,4 @@ mod secrets;
 mod site;
 mod writer;
 
-pub use site::Site;
+pub use site::PrivacySite;

@@ -13,32 +13,32 @@ use entity::Id;
 use serde_json::json;
 use workload::Call;
 
-use super::facts::{Post, Text, User, VISIBILITIES, text};
+use super::facts::{ModelPost, TextId, UserIndex, VISIBILITIES, text};
 use super::site::PostIds;
-use super::writer::{Writer, field, handle, parsed};
+use super::writer::{PrivacyWriter, field, handle, parsed};
 
 /// The choices for a new post. The default is a plain public one.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Draft {
+pub(super) struct PostChoices {
     /// The index of the post that it answers.
     pub(super) below: Option<usize>,
     pub(super) visibility: Option<&'static str>,
-    pub(super) mentioned: Option<User>,
+    pub(super) mentioned: Option<UserIndex>,
     pub(super) has_poll: bool,
     pub(super) file: Option<usize>,
 }
 
-impl Writer<'_> {
+impl PrivacyWriter<'_> {
     /// Publishes a post, or an answer to one that the author may read. It may mention a user, and have a poll and a file.
     pub(super) async fn publish(
         &mut self,
-        author: User,
-        other: User,
+        author: UserIndex,
+        other: UserIndex,
         below: Option<usize>,
     ) -> Result<(), String> {
         let below =
             below.filter(|it| !self.facts.posts[*it].is_gone && self.facts.answers(*it, author));
-        let draft = Draft {
+        let draft = PostChoices {
             below,
             visibility: self.chance.flips().then(|| *self.chance.pick(&VISIBILITIES)),
             mentioned: self.chance.flips().then_some(other),
@@ -51,10 +51,10 @@ impl Writer<'_> {
     /// Publishes a post, and returns its index.
     pub(super) async fn publish_draft(
         &mut self,
-        author: User,
-        draft: Draft,
+        author: UserIndex,
+        draft: PostChoices,
     ) -> Result<usize, String> {
-        let Draft { below, visibility: given, mentioned, has_poll, file } = draft;
+        let PostChoices { below, visibility: given, mentioned, has_poll, file } = draft;
         let answered = below.map(|it| self.facts.posts[it].clone());
         let visibility = given.or(answered.as_ref().map(|it| self.facts.visibility(it)));
         let visibility = self.facts.narrowed(author, visibility.unwrap_or("public"));
@@ -70,7 +70,7 @@ impl Writer<'_> {
             post["reply_to"] = json!({ "author": author, "post": id });
         }
 
-        self.facts.posts.push(Post {
+        self.facts.posts.push(ModelPost {
             author,
             visibility,
             was_public: visibility == "public",
@@ -98,7 +98,7 @@ impl Writer<'_> {
     }
 
     /// Locks an account, or unlocks it, and waits until its posts and their threads know.
-    pub(super) async fn lock_or_unlock(&mut self, user: User) -> Result<(), String> {
+    pub(super) async fn lock_or_unlock(&mut self, user: UserIndex) -> Result<(), String> {
         let own = self.facts.posts.iter().enumerate().filter(|(index, it)| {
             let is_stored = !it.is_gone || self.facts.taken_down == Some(*index);
             it.author == user && it.visibility == "public" && is_stored
@@ -122,7 +122,7 @@ impl Writer<'_> {
 
     /// Gives a post the next smaller audience.
     pub(super) async fn narrow(&mut self, post: usize) -> Result<(), String> {
-        let Post { author, below, visibility, .. } = self.facts.posts[post];
+        let ModelPost { author, below, visibility, .. } = self.facts.posts[post];
         if visibility == "mentioned" || below.is_some_and(|it| !self.facts.answers(it, author)) {
             return Ok(());
         }
@@ -142,7 +142,7 @@ impl Writer<'_> {
     }
 
     /// Shares a public post of another user, or takes the share back.
-    pub(super) async fn share(&mut self, user: User) -> Result<(), String> {
+    pub(super) async fn share(&mut self, user: UserIndex) -> Result<(), String> {
         let shareable = self.facts.posts.iter().enumerate().filter(|(_, it)| {
             it.author != user && self.facts.visibility(it) == "public" && self.facts.reads(it, user)
         });
@@ -164,9 +164,9 @@ impl Writer<'_> {
     pub(super) async fn edit(
         &mut self,
         post: usize,
-        mentioned: Option<User>,
+        mentioned: Option<UserIndex>,
     ) -> Result<(), String> {
-        let Post { author, below, .. } = self.facts.posts[post];
+        let ModelPost { author, below, .. } = self.facts.posts[post];
         if below.is_some_and(|it| !self.facts.answers(it, author)) {
             return Ok(());
         }
@@ -199,7 +199,7 @@ impl Writer<'_> {
     }
 
     /// Opens a poll: its question and its id.
-    async fn open_poll(&mut self, owner: User) -> Result<(Text, String), String> {
+    async fn open_poll(&mut self, owner: UserIndex) -> Result<(TextId, String), String> {
         let question = self.text();
         self.facts.polls.insert((owner, question));
         let open =
@@ -209,7 +209,7 @@ impl Writer<'_> {
     }
 
     /// No file, one that an earlier post shows, or a new one.
-    async fn choose_file(&mut self, owner: User) -> Result<Option<usize>, String> {
+    async fn choose_file(&mut self, owner: UserIndex) -> Result<Option<usize>, String> {
         match self.chance.below(6) {
             0 | 1 => self.add_file(owner).await.map(Some),
             2 => Ok(self.facts.files.iter().rposition(|it| *it == owner)),
@@ -218,7 +218,7 @@ impl Writer<'_> {
     }
 
     /// Adds a file, and returns its index. It has no bytes: the access rule needs none.
-    pub(super) async fn add_file(&mut self, owner: User) -> Result<usize, String> {
+    pub(super) async fn add_file(&mut self, owner: UserIndex) -> Result<usize, String> {
         let (library, file) = (LibraryId(self.id(owner)), file_id(self.facts.files.len()));
         self.facts.files.push(owner);
         let (name, content_type) = ("a.png".to_owned(), "image/png".to_owned());
@@ -245,7 +245,11 @@ impl Writer<'_> {
     }
 
     /// A new text that may mention another user, and the body that says so.
-    fn body(&mut self, author: User, other: Option<User>) -> ((Text, Option<User>), String) {
+    fn body(
+        &mut self,
+        author: UserIndex,
+        other: Option<UserIndex>,
+    ) -> ((TextId, Option<UserIndex>), String) {
         let mentioned = other.filter(|it| *it != author && !self.facts.is_blocked(author, *it));
         let next = self.text();
         let mention = mentioned.map_or_default(|it| format!(" @{}", handle(it)));

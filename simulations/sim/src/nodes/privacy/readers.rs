@@ -9,10 +9,10 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::client_async;
 use tokio_tungstenite::tungstenite::Message;
 
-use super::facts::{Secret, User};
-use super::site::{RETRY_PAUSE, Site, blame};
+use super::facts::{ProtectedItem, UserIndex};
+use super::site::{PrivacySite, RETRY_PAUSE, blame};
 use crate::chance::{Odds, Rng};
-use crate::nodes::cluster::World;
+use crate::nodes::cluster::NodeWorld;
 
 /// Pause between two requests of a user.
 const REQUEST_PAUSE: Duration = Duration::from_millis(300);
@@ -24,17 +24,22 @@ const CONNECTED_MICROS_MAX: u64 = 20_000_000;
 const HISTORY: Odds = Odds(250_000);
 
 /// A path or a channel, and what an answer from it gives away besides its texts.
-type WayOut = (String, Option<Secret>);
+type WayOut = (String, Option<ProtectedItem>);
 
-pub(super) struct Visitor {
-    site: Rc<Site>,
-    world: Rc<World>,
-    user: User,
+pub(super) struct PrivacyReader {
+    site: Rc<PrivacySite>,
+    world: Rc<NodeWorld>,
+    user: UserIndex,
     chance: Rng,
 }
 
-impl Visitor {
-    pub(super) fn new(site: &Rc<Site>, world: &Rc<World>, user: User, role: &str) -> Self {
+impl PrivacyReader {
+    pub(super) fn new(
+        site: &Rc<PrivacySite>,
+        world: &Rc<NodeWorld>,
+        user: UserIndex,
+        role: &str,
+    ) -> Self {
         let chance = Rng::of(world.parts.plan.seed, &format!("privacy: {role} {user}"));
         Self { site: Rc::clone(site), world: Rc::clone(world), user, chance }
     }
@@ -118,7 +123,9 @@ impl Visitor {
         let mut routes = Vec::from(own.map(|it| (format!("/v2/me/{it}"), None)));
         routes.push(("/v2/public/posts".to_owned(), None));
         let files = self.site.files.borrow();
-        routes.extend(files.iter().enumerate().map(|(i, it)| (it.clone(), Some(Secret::File(i)))));
+        routes.extend(
+            files.iter().enumerate().map(|(i, it)| (it.clone(), Some(ProtectedItem::File(i)))),
+        );
         routes.push((format!("{}/messages", self.site.conversation.borrow()), None));
         for (user, (id, _)) in self.site.accounts.borrow().iter().enumerate() {
             routes.push((format!("/v2/search?author={id}&limit=100"), None));
@@ -127,12 +134,12 @@ impl Visitor {
                 format!("/v2/posts?author={id}&filter=comments"),
                 format!("/v2/users/{id}/counts"),
             ];
-            routes.extend(activity.map(|it| (it, Some(Secret::Activity(user)))));
+            routes.extend(activity.map(|it| (it, Some(ProtectedItem::Activity(user)))));
         }
         for (post, ids) in self.site.posts.borrow().iter().enumerate() {
-            routes.push((format!("/v2/posts/{}", ids.post), Some(Secret::Thread(post))));
+            routes.push((format!("/v2/posts/{}", ids.post), Some(ProtectedItem::Thread(post))));
             let parts = ["/history", "/comments", "/ancestors", "/reactions"];
-            routes.extend(parts.map(|it| (ids.path() + it, Some(Secret::Thread(post)))));
+            routes.extend(parts.map(|it| (ids.path() + it, Some(ProtectedItem::Thread(post)))));
             routes.extend(ids.poll.iter().map(|it| (format!("/v2/polls/{it}"), None)));
         }
         routes
@@ -150,19 +157,21 @@ impl Visitor {
         ));
         let authors = accounts.iter().enumerate();
         channels.extend(
-            authors.map(|(user, (id, _))| (format!("posts:{id}"), Some(Secret::Activity(user)))),
+            authors.map(|(user, (id, _))| {
+                (format!("posts:{id}"), Some(ProtectedItem::Activity(user)))
+            }),
         );
         let posts = self.site.posts.borrow();
         let facts = states.last().into_iter().flat_map(|(facts, _)| &facts.posts);
         for (post, (ids, facts)) in posts.iter().zip(facts).enumerate() {
             // The channel of a public post is open to all for as long as it is empty.
-            let implied = (!facts.was_public).then_some(Secret::Thread(post));
+            let implied = (!facts.was_public).then_some(ProtectedItem::Thread(post));
             channels.push((format!("post:{}", ids.post), implied));
         }
         channels
     }
 
-    fn check(&self, way: &str, since: Instant, received: &str, implied: Option<Secret>) {
+    fn check(&self, way: &str, since: Instant, received: &str, implied: Option<ProtectedItem>) {
         if let Err(what) = self.site.check(self.user, (way, since), received, implied) {
             blame(&self.world, what);
         }

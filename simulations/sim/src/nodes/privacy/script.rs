@@ -5,30 +5,30 @@ use std::rc::Rc;
 
 use futures::future::join_all;
 
-use super::facts::User;
-use super::posting::Draft;
-use super::readers::Visitor;
-use super::site::Site;
-use super::writer::Writer;
+use super::facts::UserIndex;
+use super::posting::PostChoices;
+use super::readers::PrivacyReader;
+use super::site::PrivacySite;
+use super::writer::PrivacyWriter;
 use crate::chance::Odds;
-use crate::nodes::cluster::World;
+use crate::nodes::cluster::NodeWorld;
 
-const AUTHOR: User = 0;
-const FORMER_FOLLOWER: User = 1;
-const BLOCKED: User = 2;
-const STRANGER: User = 3;
-const READERS: [User; 3] = [STRANGER, BLOCKED, FORMER_FOLLOWER];
+const AUTHOR: UserIndex = 0;
+const FORMER_FOLLOWER: UserIndex = 1;
+const BLOCKED: UserIndex = 2;
+const STRANGER: UserIndex = 3;
+const READERS: [UserIndex; 3] = [STRANGER, BLOCKED, FORMER_FOLLOWER];
 
-impl Writer<'_> {
+impl PrivacyWriter<'_> {
     pub(super) async fn run_script(
         &mut self,
-        site: &Rc<Site>,
-        world: &Rc<World>,
+        site: &Rc<PrivacySite>,
+        world: &Rc<NodeWorld>,
     ) -> Result<(), String> {
         self.write_secrets().await?;
         // The oracle still allows the earlier facts at the very moment at which they end.
         self.await_caches().await;
-        let visitor = |user| Visitor::new(site, world, user, "script");
+        let visitor = |user| PrivacyReader::new(site, world, user, "script");
         // Each reader has one connection that subscribes, and one that asks for histories.
         let connections = READERS.into_iter().flat_map(|user| {
             [Odds::NEVER, Odds(1_000_000)]
@@ -36,7 +36,7 @@ impl Writer<'_> {
         });
         let publish_live = async {
             self.await_caches().await;
-            self.publish_draft(AUTHOR, Draft::default()).await?;
+            self.publish_draft(AUTHOR, PostChoices::default()).await?;
             self.await_caches().await;
             Ok::<(), String>(())
         };
@@ -54,24 +54,25 @@ impl Writer<'_> {
     }
 
     async fn write_secrets(&mut self) -> Result<(), String> {
-        let only_for = |it| Draft { visibility: Some(it), ..Draft::default() };
+        let only_for = |it| PostChoices { visibility: Some(it), ..PostChoices::default() };
         self.follow_or_remove(FORMER_FOLLOWER, AUTHOR).await?;
         self.follow_or_remove(BLOCKED, STRANGER).await?;
 
-        let public = self.publish_draft(AUTHOR, Draft::default()).await?;
+        let public = self.publish_draft(AUTHOR, PostChoices::default()).await?;
         self.share(STRANGER).await?;
-        let comment = Draft { below: Some(public), ..only_for("mentioned") };
+        let comment = PostChoices { below: Some(public), ..only_for("mentioned") };
         self.publish_draft(FORMER_FOLLOWER, comment).await?;
 
         let file = Some(self.add_file(AUTHOR).await?);
-        self.publish_draft(AUTHOR, Draft { has_poll: true, file, ..only_for("followers") }).await?;
+        self.publish_draft(AUTHOR, PostChoices { has_poll: true, file, ..only_for("followers") })
+            .await?;
 
-        let direct = Draft { mentioned: Some(FORMER_FOLLOWER), ..only_for("mentioned") };
+        let direct = PostChoices { mentioned: Some(FORMER_FOLLOWER), ..only_for("mentioned") };
         let direct = self.publish_draft(AUTHOR, direct).await?;
         self.edit(direct, Some(STRANGER)).await?;
 
-        let offensive = self.publish_draft(AUTHOR, Draft::default()).await?;
-        self.publish_draft(FORMER_FOLLOWER, Draft::default()).await?;
+        let offensive = self.publish_draft(AUTHOR, PostChoices::default()).await?;
+        self.publish_draft(FORMER_FOLLOWER, PostChoices::default()).await?;
         // Feeds and the search index get the posts before readers lose access to them.
         self.await_caches().await;
         self.take_down_or_restore(offensive).await?;

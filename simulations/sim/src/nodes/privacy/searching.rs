@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::facts::{Facts, User, text};
+use super::facts::{PrivacyModel, UserIndex, text};
 use super::site::{RETRY_PAUSE, USERS};
-use super::writer::Writer;
+use super::writer::PrivacyWriter;
 
 /// Most attempts of a search: an index that has just been rebuilt may be a moment behind.
 const ATTEMPTS_MAX: u32 = 300;
 
-impl Writer<'_> {
+impl PrivacyWriter<'_> {
     pub(super) async fn check_search(&mut self) -> Result<(), String> {
         for (reader, author) in (0..USERS).flat_map(|reader| (0..USERS).map(move |it| (reader, it)))
         {
@@ -36,7 +36,7 @@ impl Writer<'_> {
 
     async fn search_until(
         &mut self,
-        reader: User,
+        reader: UserIndex,
         path: String,
         is_right: impl Fn(&Value) -> bool,
     ) -> Result<(), String> {
@@ -53,7 +53,7 @@ impl Writer<'_> {
 }
 
 /// The current texts of an author that a user reads.
-fn findable(facts: &Facts, reader: User, author: User) -> BTreeSet<String> {
+fn findable(facts: &PrivacyModel, reader: UserIndex, author: UserIndex) -> BTreeSet<String> {
     let posts = facts.posts.iter().filter(|it| it.author == author && facts.reads(it, reader));
     let reads_chat = !facts.banned.contains(&reader) && !facts.is_blocked(reader, author);
     let messages =

@@ -2,13 +2,13 @@
 
 use serde_json::Value;
 
-use super::facts::Secret;
+use super::facts::ProtectedItem;
 use super::site::PostIds;
 
 /// The secrets in what was received from a path or a channel.
-pub(super) fn secrets_in(way: &str, received: &str, posts: &[PostIds]) -> Vec<Secret> {
+pub(super) fn secrets_in(way: &str, received: &str, posts: &[PostIds]) -> Vec<ProtectedItem> {
     let texts = received.split('~').filter_map(|it| it.parse().ok());
-    let mut found: Vec<Secret> = texts.map(Secret::Text).collect();
+    let mut found: Vec<ProtectedItem> = texts.map(ProtectedItem::Text).collect();
     // A refusal is not JSON.
     if let Ok(value) = serde_json::from_str(received) {
         collect(&value, post_in(way, posts), posts, &mut found);
@@ -17,7 +17,7 @@ pub(super) fn secrets_in(way: &str, received: &str, posts: &[PostIds]) -> Vec<Se
 }
 
 /// Collects what a value says of threads. `about` is the post that the enclosing value names.
-fn collect(value: &Value, about: Option<usize>, posts: &[PostIds], found: &mut Vec<Secret>) {
+fn collect(value: &Value, about: Option<usize>, posts: &[PostIds], found: &mut Vec<ProtectedItem>) {
     let named =
         |it: &Value| it["post"].as_str().or(it["channel"].as_str()).map(|it| post_in(it, posts));
     let about = named(value).unwrap_or(about);
@@ -26,11 +26,11 @@ fn collect(value: &Value, about: Option<usize>, posts: &[PostIds], found: &mut V
     }
     for (name, field) in value.as_object().into_iter().flatten() {
         found.extend(match name.as_str() {
-            "comments" => {
-                about.zip(field.as_u64()).map(|(post, comments)| Secret::Count { post, comments })
-            }
-            "card" | "commented" => named(field).flatten().map(Secret::Listed),
-            "comment_deleted" => named(field).flatten().map(Secret::Comment),
+            "comments" => about
+                .zip(field.as_u64())
+                .map(|(post, comments)| ProtectedItem::Count { post, comments }),
+            "card" | "commented" => named(field).flatten().map(ProtectedItem::Listed),
+            "comment_deleted" => named(field).flatten().map(ProtectedItem::Comment),
             _ => None,
         });
         collect(field, about, posts, found);

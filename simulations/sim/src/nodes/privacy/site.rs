@@ -15,18 +15,18 @@ use serde_json::Value;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::facts::{Facts, Secret, User};
-use super::readers::Visitor;
+use super::facts::{PrivacyModel, ProtectedItem, UserIndex};
+use super::readers::PrivacyReader;
 use super::secrets::secrets_in;
-use super::writer::Writer;
+use super::writer::PrivacyWriter;
 use crate::chance::Rng;
 use crate::finding::Oracle;
-use crate::nodes::cluster::World;
+use crate::nodes::cluster::NodeWorld;
 use crate::nodes::plan::PRIVACY;
-use crate::nodes::sockets::deed::Outcome;
-use crate::nodes::sockets::door::Door;
+use crate::nodes::sockets::deed::ActionOutcome;
+use crate::nodes::sockets::door::SimulatedGateway;
 use crate::nodes::sockets::http::request;
-use crate::nodes::sockets::pipe::{Nature, Pipe};
+use crate::nodes::sockets::pipe::{PipeBehavior, SimulatedPipe};
 
 /// Number of users.
 pub(super) const USERS: usize = 4;
@@ -41,13 +41,13 @@ pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 pub(super) const ATTEMPTS_MAX: u32 = 1_000;
 
 /// A request: method, path, and JSON body.
-pub(super) type Request = (&'static str, String, Option<Value>);
+pub(super) type PrivacyRequest = (&'static str, String, Option<Value>);
 
 /// What the writer and the readers share.
 #[derive(Default)]
-pub struct Site {
+pub struct PrivacySite {
     /// The gateway of each node.
-    pub(in crate::nodes) doors: RefCell<BTreeMap<NodeId, Door>>,
+    pub(in crate::nodes) doors: RefCell<BTreeMap<NodeId, SimulatedGateway>>,
     /// The search index of each node. It outlives the node, even its disk: so it is often ahead of the rows.
     indexes: RefCell<BTreeMap<NodeId, Arc<ScanIndex>>>,
     /// The id and the token of each user.
@@ -59,7 +59,7 @@ pub struct Site {
     /// The path of the conversation.
     pub(super) conversation: RefCell<String>,
     /// All states of the facts, each with the time at which the next one had reached all nodes.
-    pub(super) states: RefCell<Vec<(Facts, Option<Instant>)>>,
+    pub(super) states: RefCell<Vec<(PrivacyModel, Option<Instant>)>>,
     keys: Cell<u64>,
 }
 
@@ -78,10 +78,10 @@ impl PostIds {
     }
 }
 
-impl Site {
+impl PrivacySite {
     /// Lets the users write and read until the faults are over.
-    pub(in crate::nodes) async fn run(self: Rc<Self>, world: Rc<World>) {
-        let mut writer = Writer::new(&self, &world);
+    pub(in crate::nodes) async fn run(self: Rc<Self>, world: Rc<NodeWorld>) {
+        let mut writer = PrivacyWriter::new(&self, &world);
         let mut readers = Vec::new();
         let lived = async {
             writer.register().await?;
@@ -91,10 +91,10 @@ impl Site {
                 writer.follow_most().await?;
                 for user in 0..USERS {
                     readers.push(spawn_local(
-                        Visitor::new(&self, &world, user, "routes").ask_routes(),
+                        PrivacyReader::new(&self, &world, user, "routes").ask_routes(),
                     ));
                     readers.push(spawn_local(
-                        Visitor::new(&self, &world, user, "channels").follow_channels(),
+                        PrivacyReader::new(&self, &world, user, "channels").follow_channels(),
                     ));
                 }
                 writer.write().await?;
@@ -121,18 +121,18 @@ impl Site {
     }
 
     /// A connection to any node that runs.
-    pub(super) fn connect(&self, world: &World, chance: &mut Rng) -> Option<Pipe> {
+    pub(super) fn connect(&self, world: &NodeWorld, chance: &mut Rng) -> Option<SimulatedPipe> {
         let running = world.running();
         let node = (!running.is_empty()).then(|| *chance.pick(&running))?;
-        self.doors.borrow().get(&node)?.connect(&Nature::calm(), chance)
+        self.doors.borrow().get(&node)?.connect(&PipeBehavior::calm(), chance)
     }
 
     /// Repeats a request until a node answers it: the reply, or the refusal. A write is then repeated once more.
     pub(super) async fn ask(
         &self,
-        world: &World,
-        user: User,
-        asked: &Request,
+        world: &NodeWorld,
+        user: UserIndex,
+        asked: &PrivacyRequest,
         chance: &mut Rng,
     ) -> Result<Value, String> {
         let token = self.accounts.borrow().get(user).map_or_default(|it| it.1.clone());
@@ -141,18 +141,18 @@ impl Site {
         for _ in 0..ATTEMPTS_MAX {
             if let Some(pipe) = self.connect(world, chance) {
                 match timeout(TIMEOUT, request(pipe, asked.clone(), &token, &key)).await {
-                    Ok(Outcome::Done(reply)) if asked.0 != "GET" && first.is_none() => {
+                    Ok(ActionOutcome::Done(reply)) if asked.0 != "GET" && first.is_none() => {
                         first = Some(reply);
                         continue;
                     }
-                    Ok(Outcome::Done(reply)) => {
+                    Ok(ActionOutcome::Done(reply)) => {
                         if let Some(first) = first.filter(|it| *it != reply) {
                             blame(world, format!("{asked:?} is answered {first}, then {reply}"));
                         }
                         return Ok(reply);
                     }
-                    Ok(Outcome::Refused(why)) => return Err(format!("{asked:?}: {why}")),
-                    Ok(Outcome::Again) | Err(_) => {}
+                    Ok(ActionOutcome::Refused(why)) => return Err(format!("{asked:?}: {why}")),
+                    Ok(ActionOutcome::Again) | Err(_) => {}
                 }
             }
             sleep(RETRY_PAUSE).await;
@@ -163,14 +163,14 @@ impl Site {
     /// Checks what a user has received from a path or channel since a time, and a secret that it implies.
     pub(super) fn check(
         &self,
-        reader: User,
+        reader: UserIndex,
         (way, since): (&str, Instant),
         received: &str,
-        implied: Option<Secret>,
+        implied: Option<ProtectedItem>,
     ) -> Result<(), String> {
         let states = self.states.borrow();
         let possible = states.iter().filter(|(_, until)| until.is_none_or(|it| it >= since));
-        let is_leaked = |it: &Secret| {
+        let is_leaked = |it: &ProtectedItem| {
             !possible.clone().any(|(facts, _)| {
                 facts.allows(reader, *it) || way == "/v2/me/export" && facts.exports(reader, *it)
             })
@@ -184,6 +184,6 @@ impl Site {
 }
 
 /// Fails the seed.
-pub(super) fn blame(world: &World, what: String) {
+pub(super) fn blame(world: &NodeWorld, what: String) {
     world.blame(Oracle::Workload(PRIVACY).finds(what));
 }

@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use workload::{Call, holds};
 
-use super::facts::{Facts, Secret, Text, User, text};
-use super::site::{ATTEMPTS_MAX, RETRY_PAUSE, Request, Site, USERS};
+use super::facts::{PrivacyModel, ProtectedItem, TextId, UserIndex, text};
+use super::site::{ATTEMPTS_MAX, PrivacyRequest, PrivacySite, RETRY_PAUSE, USERS};
 use crate::chance::Rng;
-use crate::nodes::cluster::World;
+use crate::nodes::cluster::NodeWorld;
 
 /// Changes in one seed.
 const CHANGES: usize = 40;
@@ -26,18 +26,18 @@ const CACHED_MAX: Duration = Duration::from_secs(2);
 /// Most pairs of users with a block, so that something is left to read.
 const BLOCKS_MAX: usize = 2;
 
-pub(super) struct Writer<'a> {
-    pub(super) site: &'a Site,
-    world: &'a World,
+pub(super) struct PrivacyWriter<'a> {
+    pub(super) site: &'a PrivacySite,
+    world: &'a NodeWorld,
     pub(super) chance: Rng,
-    pub(super) facts: Facts,
-    texts: Text,
+    pub(super) facts: PrivacyModel,
+    texts: TextId,
 }
 
-impl<'a> Writer<'a> {
-    pub(super) fn new(site: &'a Site, world: &'a World) -> Self {
+impl<'a> PrivacyWriter<'a> {
+    pub(super) fn new(site: &'a PrivacySite, world: &'a NodeWorld) -> Self {
         let chance = Rng::of(world.parts.plan.seed, "privacy: writer");
-        Self { site, world, chance, facts: Facts::default(), texts: 0 }
+        Self { site, world, chance, facts: PrivacyModel::default(), texts: 0 }
     }
 
     /// Makes the accounts, and a conversation of all of them.
@@ -127,7 +127,7 @@ impl<'a> Writer<'a> {
         for (file, path) in files.into_iter().enumerate() {
             for reader in 0..USERS {
                 let read = self.ask(reader, ("GET", path.clone(), None)).await;
-                let is_right = read.is_ok() == self.facts.allows(reader, Secret::File(file));
+                let is_right = read.is_ok() == self.facts.allows(reader, ProtectedItem::File(file));
                 holds(is_right, || format!("user {reader} gets {read:?} of file {file}"))?;
             }
         }
@@ -136,8 +136,8 @@ impl<'a> Writer<'a> {
 
     pub(super) async fn follow_or_remove(
         &mut self,
-        follower: User,
-        author: User,
+        follower: UserIndex,
+        author: UserIndex,
     ) -> Result<(), String> {
         if self.facts.follows.remove(&(follower, author)) {
             self.change(
@@ -153,7 +153,7 @@ impl<'a> Writer<'a> {
         self.await_follow(follower, author).await
     }
 
-    pub(super) async fn block(&mut self, user: User, other: User) -> Result<(), String> {
+    pub(super) async fn block(&mut self, user: UserIndex, other: UserIndex) -> Result<(), String> {
         if self.facts.blocks.len() >= 2 * BLOCKS_MAX {
             return Ok(());
         }
@@ -172,7 +172,7 @@ impl<'a> Writer<'a> {
     }
 
     /// A member sends, edits or deletes a message, or is banned.
-    async fn chat(&mut self, user: User) -> Result<(), String> {
+    async fn chat(&mut self, user: UserIndex) -> Result<(), String> {
         if self.facts.banned.contains(&user) {
             return Ok(());
         }
@@ -207,17 +207,25 @@ impl<'a> Writer<'a> {
     }
 
     /// Makes the request that brings the facts about.
-    pub(super) async fn change(&mut self, user: User, request: Request) -> Result<Value, String> {
+    pub(super) async fn change(
+        &mut self,
+        user: UserIndex,
+        request: PrivacyRequest,
+    ) -> Result<Value, String> {
         self.begin();
         self.ask(user, request).await
     }
 
-    pub(super) async fn ask(&mut self, user: User, request: Request) -> Result<Value, String> {
+    pub(super) async fn ask(
+        &mut self,
+        user: UserIndex,
+        request: PrivacyRequest,
+    ) -> Result<Value, String> {
         self.site.ask(self.world, user, &request, &mut self.chance).await
     }
 
     /// Waits until an author knows whether a user follows.
-    async fn await_follow(&mut self, follower: User, author: User) -> Result<(), String> {
+    async fn await_follow(&mut self, follower: UserIndex, author: UserIndex) -> Result<(), String> {
         let is_followed = self.facts.follows.contains(&(follower, author));
         let question =
             Call::query(&AuthorId(self.id(author)), &IsFollowedBy { user: self.id(follower) });
@@ -239,7 +247,7 @@ impl<'a> Writer<'a> {
         Err(format!("a change never arrives: {call}"))
     }
 
-    pub(super) fn text(&mut self) -> Text {
+    pub(super) fn text(&mut self) -> TextId {
         self.texts += 1;
         self.texts
     }
@@ -248,12 +256,12 @@ impl<'a> Writer<'a> {
         usize::try_from(self.chance.below(count as u64)).expect("below a count")
     }
 
-    pub(super) fn id(&self, user: User) -> UserId {
+    pub(super) fn id(&self, user: UserIndex) -> UserId {
         self.site.accounts.borrow()[user].0
     }
 }
 
-pub(super) fn handle(user: User) -> String {
+pub(super) fn handle(user: UserIndex) -> String {
     format!("private{user}")
 }
 

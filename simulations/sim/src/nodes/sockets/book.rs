@@ -6,15 +6,15 @@ use actors::accounts::api::UserId;
 use entity::Time;
 use serde_json::Value;
 
-use super::deed::Deed;
+use super::deed::ClientAction;
 
 /// Record of the users' actions, as far as they were acknowledged.
 #[derive(Debug, Default)]
-pub struct Book {
+pub struct ActionLog {
     /// The account of each user, once there is one.
     pub users: Vec<Option<UserId>>,
     /// Every post that a user has begun to publish, by its text.
-    pub posts: BTreeMap<String, Post>,
+    pub posts: BTreeMap<String, LoggedPost>,
     /// Follows that last for the whole run: follower, author.
     pub steady: BTreeSet<(usize, usize)>,
     /// Follows according to the latest acknowledgements.
@@ -23,7 +23,7 @@ pub struct Book {
 
 /// A post that a user has begun to publish.
 #[derive(Clone, Debug)]
-pub struct Post {
+pub struct LoggedPost {
     /// Whose it is.
     pub author: usize,
     /// The device that published it, and its number among those of the device.
@@ -36,31 +36,31 @@ pub struct Post {
     pub deleted_by: Option<Time>,
 }
 
-impl Post {
+impl LoggedPost {
     /// One that is on its way.
     pub fn new(author: usize, order: (usize, u64)) -> Self {
         Self { author, order, id: None, deleted_from: None, deleted_by: None }
     }
 }
 
-impl Book {
+impl ActionLog {
     /// Records the start of an action.
-    pub fn begin(&mut self, user: usize, order: (usize, u64), deed: &Deed, now: Time) {
+    pub fn begin(&mut self, user: usize, order: (usize, u64), deed: &ClientAction, now: Time) {
         match deed {
-            Deed::Publish { body } => {
-                self.posts.insert(body.clone(), Post::new(user, order));
+            ClientAction::Publish { body } => {
+                self.posts.insert(body.clone(), LoggedPost::new(user, order));
             }
-            Deed::Delete { post } => {
+            ClientAction::Delete { post } => {
                 if let Some(post) = self.find(post) {
                     post.deleted_from = Some(now);
                 }
             }
-            Deed::Register { .. }
-            | Deed::LogIn { .. }
-            | Deed::LogOut { .. }
-            | Deed::Follow { .. }
-            | Deed::Unfollow { .. }
-            | Deed::Page { .. } => {}
+            ClientAction::Register { .. }
+            | ClientAction::LogIn { .. }
+            | ClientAction::LogOut { .. }
+            | ClientAction::Follow { .. }
+            | ClientAction::Unfollow { .. }
+            | ClientAction::Page { .. } => {}
         }
     }
 
@@ -72,12 +72,12 @@ impl Book {
     pub fn end(
         &mut self,
         user: usize,
-        deed: &Deed,
+        deed: &ClientAction,
         reply: &Value,
         now: Time,
     ) -> Result<(), String> {
         match deed {
-            Deed::Register { .. } | Deed::LogIn { .. } => {
+            ClientAction::Register { .. } | ClientAction::LogIn { .. } => {
                 let found = read(reply, "user")?.parse();
                 let found = found.map_err(|error| format!("{error}: {reply}"))?;
                 let known = self.users[user].get_or_insert(found);
@@ -85,28 +85,28 @@ impl Book {
                     return Err(format!("{found} is told, and it is {known}"));
                 }
             }
-            Deed::Publish { body } => {
+            ClientAction::Publish { body } => {
                 let id = read(reply, "post")?;
                 let post = self.posts.get_mut(body).ok_or("nobody published it")?;
                 post.id = Some(id.to_owned());
             }
-            Deed::Delete { post } => {
+            ClientAction::Delete { post } => {
                 let post = self.find(post).ok_or("nobody published it")?;
                 post.deleted_by = Some(now);
             }
-            Deed::Follow { whom, .. } => {
+            ClientAction::Follow { whom, .. } => {
                 self.follows.insert((user, *whom));
             }
-            Deed::Unfollow { whom, .. } => {
+            ClientAction::Unfollow { whom, .. } => {
                 self.follows.remove(&(user, *whom));
             }
-            Deed::LogOut { .. } | Deed::Page { .. } => {}
+            ClientAction::LogOut { .. } | ClientAction::Page { .. } => {}
         }
         Ok(())
     }
 
     /// A post by its id.
-    fn find(&mut self, id: &str) -> Option<&mut Post> {
+    fn find(&mut self, id: &str) -> Option<&mut LoggedPost> {
         self.posts.values_mut().find(|it| it.id.as_deref() == Some(id))
     }
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 /// What devices ask for. Whatever changes something has a key, and is asked for until it is answered.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Deed {
+pub enum ClientAction {
     /// An account, and a session of it.
     Register {
         /// Its handle.
@@ -56,7 +56,7 @@ pub enum Deed {
 
 /// Outcome of an action.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Outcome {
+pub enum ActionOutcome {
     /// It was done.
     Done(Value),
     /// It is to be asked for again.
@@ -71,7 +71,7 @@ const PASSWORD: &str = "correct horse";
 /// Items of a page.
 const PAGE_ITEMS: u32 = 20;
 
-impl Deed {
+impl ClientAction {
     /// The name of the route, and its fields.
     pub fn rpc(&self, key: &str) -> (&'static str, Value) {
         let (name, mut data) = match self {
@@ -124,7 +124,7 @@ impl Deed {
     }
 }
 
-impl Outcome {
+impl ActionOutcome {
     /// The outcome for an error of a route: transient errors are retried.
     pub fn error(status: u64, why: &impl fmt::Display) -> Self {
         match status {

@@ -11,17 +11,17 @@ use entity::Time;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::deed::{Deed, Outcome};
+use super::deed::{ActionOutcome, ClientAction};
 use super::http;
-use super::pipe::{Nature, Pipe};
-use super::seen::{Look, Position, Seen};
-use super::state::Sockets;
-use super::talk::Talk;
-use super::topic::Topic;
+use super::pipe::{PipeBehavior, SimulatedPipe};
+use super::seen::{ChannelObservations, DevicePosition, FullRead};
+use super::state::SocketWorkload;
+use super::talk::DeviceConnection;
+use super::topic::FollowedChannel;
 use crate::chance::{Odds, Rng};
 use crate::finding::Oracle;
-use crate::nodes::cluster::{Phase, World};
-use crate::nodes::faults::Class;
+use crate::nodes::cluster::{NodeWorld, NodeWorldPhase};
+use crate::nodes::faults::FaultClass;
 use crate::nodes::mishap::true_time;
 
 /// How long a device waits for an answer to a request of HTTP.
@@ -40,9 +40,9 @@ pub(super) fn handle(user: usize) -> String {
 }
 
 /// A device.
-pub struct Device {
-    pub(super) world: Rc<World>,
-    pub(super) sockets: Rc<Sockets>,
+pub struct SimulatedDevice {
+    pub(super) world: Rc<NodeWorld>,
+    pub(super) sockets: Rc<SocketWorkload>,
     pub(super) number: usize,
     /// Whose it is.
     pub(super) user: usize,
@@ -52,20 +52,20 @@ pub struct Device {
     /// Since when its session is over, if it is.
     pub(super) out_at: Option<Instant>,
     /// The action in progress.
-    pub(super) hand: Option<Hand>,
+    pub(super) hand: Option<PendingAction>,
     /// Number of actions so far.
     pub(super) deeds: u64,
     /// When it does something again.
     pub(super) next_at: Instant,
     /// The pages of a full read, so far.
-    pub(super) look: Option<Look>,
+    pub(super) look: Option<FullRead>,
     /// Ping interval; `None` if the device leaves pings to the node.
     pub(super) ping_period: Option<Duration>,
 }
 
 /// Something that a device is doing.
-pub(super) struct Hand {
-    pub(super) deed: Deed,
+pub(super) struct PendingAction {
+    pub(super) deed: ClientAction,
     pub(super) key: String,
     /// Earliest time of the next attempt.
     pub(super) at: Instant,
@@ -75,9 +75,9 @@ pub(super) struct Hand {
     first: Option<Value>,
 }
 
-impl Device {
+impl SimulatedDevice {
     /// A device that is not connected yet.
-    pub(super) fn new(world: &Rc<World>, sockets: &Rc<Sockets>, number: usize) -> Self {
+    pub(super) fn new(world: &Rc<NodeWorld>, sockets: &Rc<SocketWorkload>, number: usize) -> Self {
         let mut chance = Rng::of(world.parts.plan.seed, &format!("device {number}"));
         let ping_period = Duration::from_millis(chance.magnitude(500..=8_000));
         Self {
@@ -101,27 +101,28 @@ impl Device {
         loop {
             if let Some((node, pipe)) = self.connect() {
                 self.sockets.count(|it| it.connections += 1);
-                let talk = Talk::new(&mut self, node);
+                let talk = DeviceConnection::new(&mut self, node);
                 if let Err(what) = talk.hold(&mut self, pipe).await {
                     self.blame(&what);
                 }
             }
-            let is_hasty = self.phase() != Phase::Faults || self.chance.hits(Odds(800_000));
+            let is_hasty =
+                self.phase() != NodeWorldPhase::Faults || self.chance.hits(Odds(800_000));
             let limit = if is_hasty { 200_000 } else { 3_000_000 };
             sleep(self.chance.duration(100..=limit)).await;
         }
     }
 
     /// A way to some node; none if it is not there.
-    fn connect(&mut self) -> Option<(NodeId, Pipe)> {
+    fn connect(&mut self) -> Option<(NodeId, SimulatedPipe)> {
         let going: Vec<_> = self.world.going().into_keys().collect();
         if going.is_empty() {
             return None;
         }
         let node = *self.chance.pick(&going);
         let nature = match self.phase() {
-            Phase::Faults => self.sockets.plan.faults.nature(&mut self.chance),
-            Phase::Setup | Phase::Recovery => Nature::calm(),
+            NodeWorldPhase::Faults => self.sockets.plan.faults.nature(&mut self.chance),
+            NodeWorldPhase::Setup | NodeWorldPhase::Recovery => PipeBehavior::calm(),
         };
         let doors = self.sockets.doors.borrow();
         Some((node, doors.get(&node)?.connect(&nature, &mut self.chance)?))
@@ -137,25 +138,25 @@ impl Device {
         }
     }
 
-    fn begin(&mut self, deed: Deed) {
+    fn begin(&mut self, deed: ClientAction) {
         self.deeds += 1;
         self.world.counts.calls.set(self.world.counts.calls.get() + 1);
         let key = format!("d{}n{}", self.number, self.deeds);
         let (now, order) = (self.now(), (self.number, self.deeds));
         self.sockets.book.borrow_mut().begin(self.user, order, &deed, now);
         let is_http = self.chance.hits(self.sockets.plan.http);
-        self.hand = Some(Hand { deed, key, at: Instant::now(), is_http, first: None });
+        self.hand = Some(PendingAction { deed, key, at: Instant::now(), is_http, first: None });
     }
 
     /// Its next action: an assigned one or, during faults, a random one.
-    fn next(&mut self) -> Option<Deed> {
+    fn next(&mut self) -> Option<ClientAction> {
         let assigned = self.with_todo(VecDeque::pop_front);
         if assigned.is_some() {
             return assigned;
         }
         let plan = &self.world.parts.plan;
         let is_done = self.deeds >= self.sockets.plan.deeds_max;
-        if self.phase() != Phase::Faults || is_done || Instant::now() < self.next_at {
+        if self.phase() != NodeWorldPhase::Faults || is_done || Instant::now() < self.next_at {
             return None;
         }
         let mean = u64::try_from(plan.duration.as_micros()).expect("seconds");
@@ -164,19 +165,19 @@ impl Device {
         Some(self.imagine())
     }
 
-    fn imagine(&mut self) -> Deed {
+    fn imagine(&mut self) -> ClientAction {
         if self.number != self.user
             && self.chance.hits(LOG_OUTS)
             && let Ok(Token { session, .. }) = self.token.parse()
         {
-            return Deed::LogOut { session };
+            return ClientAction::LogOut { session };
         }
         let what = self.chance.below(10);
         let book = self.sockets.book.borrow();
         if what == 0
             && let Some(post) = book.any_of(self.number)
         {
-            return Deed::Delete { post: post.to_owned() };
+            return ClientAction::Delete { post: post.to_owned() };
         }
         let whom = self.chance.index(book.users.len());
         // Only the first device of a user, so that it is known what was done last.
@@ -188,23 +189,25 @@ impl Device {
         {
             let is_follow = self.chance.flips();
             return if is_follow {
-                Deed::Follow { whom, user }
+                ClientAction::Follow { whom, user }
             } else {
-                Deed::Unfollow { whom, user }
+                ClientAction::Unfollow { whom, user }
             };
         }
         let padding = usize::try_from(self.chance.magnitude(1..=2_000)).expect("small");
-        Deed::Publish { body: format!("d{} n{} {}", self.number, self.deeds, "x".repeat(padding)) }
+        ClientAction::Publish {
+            body: format!("d{} n{} {}", self.number, self.deeds, "x".repeat(padding)),
+        }
     }
 
     /// What it has in hand goes over a connection of its own.
     pub(super) async fn exchange(&mut self) {
         let Some(hand) = self.hand.take() else { return };
         let outcome = match self.connect() {
-            None => Outcome::Again,
+            None => ActionOutcome::Again,
             Some((_, pipe)) => {
                 let asked = http::request(pipe, hand.deed.http(), &self.token, &hand.key);
-                timeout(ANSWER_MAX, asked).await.unwrap_or(Outcome::Again)
+                timeout(ANSWER_MAX, asked).await.unwrap_or(ActionOutcome::Again)
             }
         };
         self.hand = Some(hand);
@@ -212,29 +215,31 @@ impl Device {
     }
 
     /// Learns what came of what it has in hand.
-    pub(super) fn conclude(&mut self, outcome: Outcome) {
+    pub(super) fn conclude(&mut self, outcome: ActionOutcome) {
         let Some(mut hand) = self.hand.take() else { return };
         let outcome = match (outcome, &hand.first) {
-            (Outcome::Done(reply), None) => {
+            (ActionOutcome::Done(reply), None) => {
                 hand.first = Some(reply);
-                Outcome::Again
+                ActionOutcome::Again
             }
-            (Outcome::Done(reply), Some(first)) if reply != *first => {
+            (ActionOutcome::Done(reply), Some(first)) if reply != *first => {
                 return self.blame(&format!("{:?} is answered {first}, then {reply}", hand.deed));
             }
             (outcome, _) => outcome,
         };
         match outcome {
-            Outcome::Again => {
+            ActionOutcome::Again => {
                 hand.at = Instant::now() + self.chance.duration(1_000..=500_000);
                 self.hand = Some(hand);
             }
             // It was asked for before. A socket does not take the ended token for a repeat.
-            Outcome::Refused(_) if matches!(hand.deed, Deed::LogOut { .. }) => {
+            ActionOutcome::Refused(_) if matches!(hand.deed, ClientAction::LogOut { .. }) => {
                 self.out_at = Some(Instant::now());
             }
-            Outcome::Refused(why) => self.blame(&format!("{:?} was refused: {why}", hand.deed)),
-            Outcome::Done(value) => {
+            ActionOutcome::Refused(why) => {
+                self.blame(&format!("{:?} was refused: {why}", hand.deed));
+            }
+            ActionOutcome::Done(value) => {
                 let now = self.now();
                 let ended = {
                     let mut book = self.sockets.book.borrow_mut();
@@ -246,7 +251,7 @@ impl Device {
                 if let Some(token) = value["token"].as_str() {
                     token.clone_into(&mut self.token);
                 }
-                if matches!(hand.deed, Deed::LogOut { .. }) {
+                if matches!(hand.deed, ClientAction::LogOut { .. }) {
                     self.out_at = Some(Instant::now());
                 }
             }
@@ -255,7 +260,7 @@ impl Device {
 
     /// Whether its session is over, or may be.
     pub(super) fn is_out(&self) -> bool {
-        let may_be = |it: &Hand| matches!(it.deed, Deed::LogOut { .. });
+        let may_be = |it: &PendingAction| matches!(it.deed, ClientAction::LogOut { .. });
         self.out_at.is_some() || self.hand.as_ref().is_some_and(may_be)
     }
 
@@ -263,7 +268,7 @@ impl Device {
     /// stands still may say then what it would have said before.
     pub(super) fn is_served_long(&self, opened: Instant) -> bool {
         let since = self.out_at.map(|it| it.max(opened));
-        let may_pause = self.world.parts.plan.faults.has(Class::Pause);
+        let may_pause = self.world.parts.plan.faults.has(FaultClass::Pause);
         !may_pause && since.is_some_and(|it| it.elapsed() > OUT_MAX)
     }
 
@@ -271,7 +276,7 @@ impl Device {
     pub(super) fn log_in_again(&mut self) {
         (self.out_at, self.hand) = (None, None);
         self.token.clear();
-        self.begin(Deed::LogIn { handle: handle(self.user) });
+        self.begin(ClientAction::LogIn { handle: handle(self.user) });
     }
 
     /// What a page of the feed shows. Returns where the next one begins, if there is one.
@@ -282,7 +287,7 @@ impl Device {
             self.look = Some(look);
             return Some(next.to_owned());
         }
-        self.with_seen(Topic::Feed, |seen| {
+        self.with_seen(FollowedChannel::Feed, |seen| {
             seen.is_blind = false;
             seen.looks.push(look);
         });
@@ -292,26 +297,30 @@ impl Device {
 
     /// Begins to look at the whole.
     pub(super) fn begin_look(&mut self) {
-        let offset = self.position(Topic::Feed).map_or(0, |it| it.offset);
-        self.look = Some(Look { offset, at: self.now(), items: Vec::new() });
+        let offset = self.position(FollowedChannel::Feed).map_or(0, |it| it.offset);
+        self.look = Some(FullRead { offset, at: self.now(), items: Vec::new() });
     }
 
     /// Its position in a channel.
-    pub(super) fn position(&self, topic: Topic) -> Option<Position> {
+    pub(super) fn position(&self, topic: FollowedChannel) -> Option<DevicePosition> {
         self.with_seen(topic, |seen| seen.position.clone())
     }
 
-    pub(super) fn with_seen<R>(&self, topic: Topic, work: impl FnOnce(&mut Seen) -> R) -> R {
+    pub(super) fn with_seen<R>(
+        &self,
+        topic: FollowedChannel,
+        work: impl FnOnce(&mut ChannelObservations) -> R,
+    ) -> R {
         let mut seen = self.sockets.seen.borrow_mut();
         work(seen.entry((self.number, topic)).or_default())
     }
 
-    fn with_todo<R>(&self, work: impl FnOnce(&mut VecDeque<Deed>) -> R) -> R {
+    fn with_todo<R>(&self, work: impl FnOnce(&mut VecDeque<ClientAction>) -> R) -> R {
         let mut todo = self.sockets.todo.borrow_mut();
         work(&mut todo[self.number])
     }
 
-    pub(super) fn phase(&self) -> Phase {
+    pub(super) fn phase(&self) -> NodeWorldPhase {
         self.world.phase.get()
     }
 

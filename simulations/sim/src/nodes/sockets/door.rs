@@ -12,19 +12,19 @@ use runtime::clock::Clock;
 use tasks::{NodeContext, Offload, Shared};
 use tokio::sync::mpsc;
 
-use super::pipe::{Nature, Pipe};
+use super::pipe::{PipeBehavior, SimulatedPipe};
 use crate::chance::Rng;
 
 /// What all nodes of a world know, and nobody else.
 const SECRET: &[u8] = b"not known to anybody outside";
 
 /// Where clients come in. It ends with its node.
-pub struct Door {
-    arrivals: mpsc::UnboundedSender<Pipe>,
+pub struct SimulatedGateway {
+    arrivals: mpsc::UnboundedSender<SimulatedPipe>,
     connections: ConnectionTracker,
 }
 
-impl Door {
+impl SimulatedGateway {
     /// Serves clients on a node.
     pub fn open(
         context: &NodeContext,
@@ -61,8 +61,8 @@ impl Door {
     }
 
     /// The end of a connection that a client holds. None if nobody is there.
-    pub fn connect(&self, nature: &Nature, chance: &mut Rng) -> Option<Pipe> {
-        let (here, there) = Pipe::pair(nature, chance);
+    pub fn connect(&self, nature: &PipeBehavior, chance: &mut Rng) -> Option<SimulatedPipe> {
+        let (here, there) = SimulatedPipe::pair(nature, chance);
         self.arrivals.send(there).ok().map(|()| here)
     }
 

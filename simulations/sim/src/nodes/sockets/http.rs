@@ -3,16 +3,16 @@
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::deed::Outcome;
-use super::pipe::Pipe;
+use super::deed::ActionOutcome;
+use super::pipe::SimulatedPipe;
 
 /// Asks, and reads the answer. What breaks on the way may have happened or not: it is asked for again.
 pub async fn request(
-    mut pipe: Pipe,
+    mut pipe: SimulatedPipe,
     (method, path, body): (&str, String, Option<Value>),
     token: &str,
     key: &str,
-) -> Outcome {
+) -> ActionOutcome {
     let body = body.map_or_default(|it| it.to_string());
     let mut head = vec![format!("{method} {path} HTTP/1.1"), "host: roost".to_owned()];
     head.push("connection: close".to_owned());
@@ -33,13 +33,13 @@ pub async fn request(
         pipe.read_to_end(&mut answer).await
     };
     match exchanged.await {
-        Ok(_bytes) => read(&String::from_utf8_lossy(&answer)).unwrap_or(Outcome::Again),
-        Err(_broken) => Outcome::Again,
+        Ok(_bytes) => read(&String::from_utf8_lossy(&answer)).unwrap_or(ActionOutcome::Again),
+        Err(_broken) => ActionOutcome::Again,
     }
 }
 
 /// What a whole answer says; none if its end is missing.
-fn read(answer: &str) -> Option<Outcome> {
+fn read(answer: &str) -> Option<ActionOutcome> {
     let (head, body) = answer.split_once("\r\n\r\n")?;
     let status: u64 = head.split(' ').nth(1)?.parse().ok()?;
     let length = head.lines().find_map(|it| it.strip_prefix("content-length: "));
@@ -49,7 +49,7 @@ fn read(answer: &str) -> Option<Outcome> {
     }
     let said = if body.is_empty() { Some(Value::Null) } else { serde_json::from_str(body).ok() };
     Some(match status {
-        200..300 => Outcome::Done(said?),
-        _ => Outcome::error(status, &body),
+        200..300 => ActionOutcome::Done(said?),
+        _ => ActionOutcome::error(status, &body),
     })
 }

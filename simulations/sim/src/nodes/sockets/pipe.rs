@@ -15,11 +15,11 @@ use crate::chance::Rng;
 
 /// How a connection behaves.
 #[derive(Clone, Copy, Debug)]
-pub struct Nature {
+pub struct PipeBehavior {
     /// Bytes to the node, and bytes to the client, after which it breaks.
     pub bytes_max: (u64, u64),
     /// How it breaks.
-    pub fate: Fate,
+    pub fate: PipeFailure,
     /// Longest delay of some bytes, in microseconds.
     pub delay_micros: u64,
     /// Bytes that are on their way or wait to be read, at most.
@@ -30,7 +30,7 @@ pub struct Nature {
 
 /// How a connection breaks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Fate {
+pub enum PipeFailure {
     /// This direction silently drops all data; the other one goes on.
     Deaf,
     /// Both directions silently drop all data.
@@ -42,18 +42,18 @@ pub enum Fate {
 }
 
 /// One end of a connection.
-pub struct Pipe {
-    incoming: Arc<Shared<Flow>>,
-    outgoing: Arc<Shared<Flow>>,
-    fate: Fate,
+pub struct SimulatedPipe {
+    incoming: Arc<Shared<PipeDirection>>,
+    outgoing: Arc<Shared<PipeDirection>>,
+    fate: PipeFailure,
     is_silent: bool,
     /// When the next bytes arrive.
     arrival: Pin<Box<Sleep>>,
 }
 
 /// One direction.
-struct Flow {
-    state: State,
+struct PipeDirection {
+    state: PipeState,
     /// What is on its way or waits to be read, with its arrival.
     chunks: VecDeque<(Instant, Bytes)>,
     bytes: usize,
@@ -67,7 +67,7 @@ struct Flow {
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum State {
+enum PipeState {
     Open,
     /// What is sent from now on goes nowhere.
     Lost,
@@ -77,7 +77,7 @@ enum State {
 }
 
 /// What there is to read.
-enum Found {
+enum PipeRead {
     Bytes(Bytes),
     /// Not before then.
     Later(Instant),
@@ -85,16 +85,18 @@ enum Found {
     End,
 }
 
-impl Pipe {
+impl SimulatedPipe {
     /// The end of the client, and that of the node.
-    pub fn pair(nature: &Nature, chance: &mut Rng) -> (Self, Self) {
+    pub fn pair(nature: &PipeBehavior, chance: &mut Rng) -> (Self, Self) {
         let mut flow = |left| {
-            let Nature { window, delay_micros, .. } = *nature;
+            let PipeBehavior { window, delay_micros, .. } = *nature;
             let chance = Rng::of(chance.draw(), "pipe");
-            Arc::new(Shared::new(Flow::new(left, window, delay_micros, chance)))
+            Arc::new(Shared::new(PipeDirection::new(left, window, delay_micros, chance)))
         };
         let (up, down) = (flow(nature.bytes_max.0), flow(nature.bytes_max.1));
-        let end = |incoming: &Arc<Shared<Flow>>, outgoing: &Arc<Shared<Flow>>, is_silent| Self {
+        let end = |incoming: &Arc<Shared<PipeDirection>>,
+                   outgoing: &Arc<Shared<PipeDirection>>,
+                   is_silent| Self {
             incoming: Arc::clone(incoming),
             outgoing: Arc::clone(outgoing),
             fate: nature.fate,
@@ -107,26 +109,26 @@ impl Pipe {
     /// The outgoing direction has carried all that it ever will.
     fn break_off(&self) {
         match self.fate {
-            Fate::Deaf => become_(&self.outgoing, State::Lost),
-            Fate::Dead => self.become_both(State::Lost),
-            Fate::Closed => self.become_both(State::Ended),
-            Fate::Reset => self.become_both(State::Broken),
+            PipeFailure::Deaf => become_(&self.outgoing, PipeState::Lost),
+            PipeFailure::Dead => self.become_both(PipeState::Lost),
+            PipeFailure::Closed => self.become_both(PipeState::Ended),
+            PipeFailure::Reset => self.become_both(PipeState::Broken),
         }
     }
 
-    fn become_both(&self, state: State) {
+    fn become_both(&self, state: PipeState) {
         become_(&self.outgoing, state);
         become_(&self.incoming, state);
     }
 }
 
 /// A direction that has broken once does not change any more.
-fn become_(flow: &Shared<Flow>, state: State) {
+fn become_(flow: &Shared<PipeDirection>, state: PipeState) {
     let wakers = flow.with(|flow| {
-        if flow.state == State::Open {
+        if flow.state == PipeState::Open {
             flow.state = state;
         }
-        if state == State::Broken {
+        if state == PipeState::Broken {
             flow.chunks.clear();
         }
         [flow.reader.take(), flow.writer.take()]
@@ -134,10 +136,10 @@ fn become_(flow: &Shared<Flow>, state: State) {
     wakers.into_iter().flatten().for_each(Waker::wake);
 }
 
-impl Flow {
+impl PipeDirection {
     fn new(left: u64, window: usize, delay_micros: u64, chance: Rng) -> Self {
         Self {
-            state: State::Open,
+            state: PipeState::Open,
             chunks: VecDeque::new(),
             bytes: 0,
             left,
@@ -152,16 +154,16 @@ impl Flow {
     /// Takes bytes on their way, as many as there is room for. None: it has to wait.
     fn put(&mut self, bytes: &[u8]) -> io::Result<Option<usize>> {
         match self.state {
-            State::Open | State::Lost => {}
-            State::Ended => return Err(io::ErrorKind::BrokenPipe.into()),
-            State::Broken => return Err(io::ErrorKind::ConnectionReset.into()),
+            PipeState::Open | PipeState::Lost => {}
+            PipeState::Ended => return Err(io::ErrorKind::BrokenPipe.into()),
+            PipeState::Broken => return Err(io::ErrorKind::ConnectionReset.into()),
         }
         let count = bytes.len().min(self.window.saturating_sub(self.bytes));
         if count == 0 {
             return Ok(None);
         }
         self.bytes += count;
-        if self.state == State::Open {
+        if self.state == PipeState::Open {
             let carried = usize::try_from(self.left).unwrap_or(usize::MAX).min(count);
             let last = self.chunks.back().map_or_else(Instant::now, |(at, _)| *at);
             let delay = self.chance.duration(10..=10 + self.delay_micros);
@@ -172,26 +174,30 @@ impl Flow {
         Ok(Some(count))
     }
 
-    fn take(&mut self, limit: usize) -> io::Result<Found> {
-        if self.state == State::Broken {
+    fn take(&mut self, limit: usize) -> io::Result<PipeRead> {
+        if self.state == PipeState::Broken {
             return Err(io::ErrorKind::ConnectionReset.into());
         }
         let Some((at, bytes)) = self.chunks.front_mut() else {
-            return Ok(if self.state == State::Ended { Found::End } else { Found::Nothing });
+            return Ok(if self.state == PipeState::Ended {
+                PipeRead::End
+            } else {
+                PipeRead::Nothing
+            });
         };
         if *at > Instant::now() {
-            return Ok(Found::Later(*at));
+            return Ok(PipeRead::Later(*at));
         }
         let taken = bytes.split_to(limit.min(bytes.len()));
         if bytes.is_empty() {
             self.chunks.pop_front();
         }
         self.bytes -= taken.len();
-        Ok(Found::Bytes(taken))
+        Ok(PipeRead::Bytes(taken))
     }
 }
 
-impl AsyncRead for Pipe {
+impl AsyncRead for SimulatedPipe {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -203,26 +209,26 @@ impl AsyncRead for Pipe {
                 flow.take(buffer.remaining())
             });
             match found? {
-                Found::Bytes(bytes) => {
+                PipeRead::Bytes(bytes) => {
                     buffer.put_slice(&bytes);
                     let writer = self.incoming.with(|flow| flow.writer.take());
                     writer.into_iter().for_each(Waker::wake);
                     return Poll::Ready(Ok(()));
                 }
-                Found::Later(at) => {
+                PipeRead::Later(at) => {
                     self.arrival.as_mut().reset(at);
                     if self.arrival.as_mut().poll(context).is_pending() {
                         return Poll::Pending;
                     }
                 }
-                Found::Nothing => return Poll::Pending,
-                Found::End => return Poll::Ready(Ok(())),
+                PipeRead::Nothing => return Poll::Pending,
+                PipeRead::End => return Poll::Ready(Ok(())),
             }
         }
     }
 }
 
-impl AsyncWrite for Pipe {
+impl AsyncWrite for SimulatedPipe {
     fn poll_write(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -230,7 +236,7 @@ impl AsyncWrite for Pipe {
     ) -> Poll<io::Result<usize>> {
         let (put, is_over) = self.outgoing.with(|flow| {
             flow.writer = Some(context.waker().clone());
-            (flow.put(bytes), flow.state == State::Open && flow.left == 0)
+            (flow.put(bytes), flow.state == PipeState::Open && flow.left == 0)
         });
         let Some(count) = put? else { return Poll::Pending };
         let reader = self.outgoing.with(|flow| flow.reader.take());
@@ -246,14 +252,14 @@ impl AsyncWrite for Pipe {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        become_(&self.outgoing, State::Ended);
+        become_(&self.outgoing, PipeState::Ended);
         Poll::Ready(Ok(()))
     }
 }
 
-impl Drop for Pipe {
+impl Drop for SimulatedPipe {
     fn drop(&mut self) {
-        let state = if self.is_silent { State::Lost } else { State::Ended };
+        let state = if self.is_silent { PipeState::Lost } else { PipeState::Ended };
         self.become_both(state);
     }
 }
@@ -267,12 +273,12 @@ mod tests {
 
     use super::*;
 
-    fn pair(nature: Nature) -> (Pipe, Pipe) {
-        Pipe::pair(&nature, &mut Rng::of(1, "test"))
+    fn pair(nature: PipeBehavior) -> (SimulatedPipe, SimulatedPipe) {
+        SimulatedPipe::pair(&nature, &mut Rng::of(1, "test"))
     }
 
     /// What arrives until the end comes, or nothing more within an hour.
-    async fn heard(pipe: &mut Pipe) -> (Vec<u8>, String) {
+    async fn heard(pipe: &mut SimulatedPipe) -> (Vec<u8>, String) {
         let mut bytes = Vec::new();
         let read = timeout(Duration::from_hours(1), pipe.read_to_end(&mut bytes)).await;
         let end = match read {
@@ -286,13 +292,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn it_breaks_at_a_byte() {
         let cases = [
-            (Fate::Deaf, &b"abc"[..], "silence", "silence"),
-            (Fate::Dead, b"abc", "silence", "silence"),
-            (Fate::Closed, b"abc", "end", "end"),
-            (Fate::Reset, b"", "ConnectionReset", "ConnectionReset"),
+            (PipeFailure::Deaf, &b"abc"[..], "silence", "silence"),
+            (PipeFailure::Dead, b"abc", "silence", "silence"),
+            (PipeFailure::Closed, b"abc", "end", "end"),
+            (PipeFailure::Reset, b"", "ConnectionReset", "ConnectionReset"),
         ];
         for (fate, expected, end, end_back) in cases {
-            let nature = Nature { bytes_max: (3, 9), fate, ..Nature::calm() };
+            let nature = PipeBehavior { bytes_max: (3, 9), fate, ..PipeBehavior::calm() };
             let (mut client, mut node) = pair(nature);
             // The writer learns of the break with the next byte at the earliest.
             client.write_all(b"abcd").await.ok();
@@ -304,7 +310,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_one_way_cut_affects_one_direction_only() {
-        let nature = Nature { bytes_max: (3, 9), fate: Fate::Deaf, ..Nature::calm() };
+        let nature =
+            PipeBehavior { bytes_max: (3, 9), fate: PipeFailure::Deaf, ..PipeBehavior::calm() };
         let (mut client, mut node) = pair(nature);
         client.write_all(b"abcd").await.unwrap();
         node.write_all(b"still there").await.unwrap();
@@ -316,7 +323,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn whoever_goes_is_missed_or_not() {
         for (is_silent, expected) in [(false, "end"), (true, "silence")] {
-            let nature = Nature { is_silent: (is_silent, false), ..Nature::calm() };
+            let nature = PipeBehavior { is_silent: (is_silent, false), ..PipeBehavior::calm() };
             let (mut client, mut node) = pair(nature);
             client.write_all(b"abc").await.unwrap();
             drop(client);
@@ -326,7 +333,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unread_responses_apply_back_pressure() {
-        let (mut client, mut node) = pair(Nature { window: 4, ..Nature::calm() });
+        let (mut client, mut node) = pair(PipeBehavior { window: 4, ..PipeBehavior::calm() });
         let write = async {
             client.write_all(b"abcdefgh").await.unwrap();
             Instant::now()

@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use centrifugo::Knobs;
+use centrifugo::SessionLimits;
 
-use super::pipe::{Fate, Nature};
+use super::pipe::{PipeBehavior, PipeFailure};
 use crate::chance::{Odds, Rng};
 use crate::nodes::plan::SOCKETS;
 use crate::scenario::Scenario;
@@ -26,7 +26,7 @@ const CLOSE: &str = "socket-close";
 
 /// Everything about sockets that is drawn before anything happens.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct SocketPlan {
     /// How many users.
     pub users: usize,
     /// Whose each device is. The first ones are the first of each user.
@@ -36,14 +36,14 @@ pub struct Plan {
     /// Deeds that go over a connection of their own, as a request of HTTP.
     pub http: Odds,
     /// Limits of the gateways.
-    pub knobs: Knobs,
+    pub knobs: SessionLimits,
     /// What goes wrong.
-    pub faults: Faults,
+    pub faults: SocketFaultRates,
 }
 
 /// What goes wrong with connections: a class is off in half of all seeds that have sockets.
 #[derive(Clone, Debug, Default)]
-pub struct Faults {
+pub struct SocketFaultRates {
     /// Bytes until a connection breaks, on average, if it does.
     pub cut_bytes: Option<u64>,
     /// Probability that a side goes away without notice.
@@ -64,7 +64,7 @@ pub struct Faults {
     pub close: Option<Duration>,
 }
 
-impl Plan {
+impl SocketPlan {
     /// The plan of a seed, narrowed to a scenario; most seeds have no sockets.
     pub fn new(seed: u64, scenario: &Scenario) -> Option<Self> {
         let mut chance = Rng::of(seed, "sockets: plan");
@@ -79,8 +79,8 @@ impl Plan {
             let drawn = size(&mut chance, 1..=max);
             if chance.flips() { drawn } else { usual }
         };
-        let usual = Knobs::default();
-        let knobs = Knobs {
+        let usual = SessionLimits::default();
+        let knobs = SessionLimits {
             recovered_max: small(usual.recovered_max, 30),
             // An item has a few hundred bytes, and up to two thousand more.
             outbox_bytes_max: scenario
@@ -94,7 +94,7 @@ impl Plan {
             deeds_max: scenario.fixed.calls(chance.magnitude(5..=60)),
             http: if chance.flips() { Odds(300_000) } else { Odds::NEVER },
             knobs,
-            faults: Faults::new(&mut Rng::of(seed, "sockets: swarm"), scenario),
+            faults: SocketFaultRates::new(&mut Rng::of(seed, "sockets: swarm"), scenario),
         })
     }
 }
@@ -104,7 +104,7 @@ fn size(chance: &mut Rng, range: RangeInclusive<u64>) -> usize {
     usize::try_from(chance.magnitude(range)).expect("small")
 }
 
-impl Faults {
+impl SocketFaultRates {
     fn new(chance: &mut Rng, scenario: &Scenario) -> Self {
         let is_on = |chance: &mut Rng, class| scenario.has(class, chance.flips());
         let odds = |chance: &mut Rng, odds, class| {
@@ -145,10 +145,10 @@ impl Faults {
     }
 
     /// How the next connection behaves.
-    pub fn nature(&self, chance: &mut Rng) -> Nature {
+    pub fn nature(&self, chance: &mut Rng) -> PipeBehavior {
         let mut bytes = || self.cut_bytes.map_or(u64::MAX, |mean| 1 + chance.below(2 * mean));
         let bytes_max = (bytes(), bytes());
-        let fates = [Fate::Deaf, Fate::Dead, Fate::Closed, Fate::Reset];
+        let fates = [PipeFailure::Deaf, PipeFailure::Dead, PipeFailure::Closed, PipeFailure::Reset];
         let fate = if chance.hits(self.silent) {
             *chance.pick(&fates[..2])
         } else {
@@ -156,16 +156,16 @@ impl Faults {
         };
         let is_silent = (chance.hits(self.silent), chance.hits(self.silent));
         let Self { delay_micros, window, .. } = *self;
-        Nature { bytes_max, fate, delay_micros, window, is_silent }
+        PipeBehavior { bytes_max, fate, delay_micros, window, is_silent }
     }
 }
 
-impl Nature {
+impl PipeBehavior {
     /// A connection with which nothing is wrong.
     pub fn calm() -> Self {
         Self {
             bytes_max: (u64::MAX, u64::MAX),
-            fate: Fate::Closed,
+            fate: PipeFailure::Closed,
             delay_micros: 1_000,
             window: 65_536,
             is_silent: (false, false),

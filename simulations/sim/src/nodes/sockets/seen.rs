@@ -6,7 +6,7 @@ use workload::holds;
 
 /// Where a device is in a channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Position {
+pub struct DevicePosition {
     /// Epoch of the channel's history.
     pub epoch: String,
     /// The last item that it has.
@@ -15,20 +15,20 @@ pub struct Position {
 
 /// What a device has seen of a channel.
 #[derive(Debug, Default)]
-pub struct Seen {
+pub struct ChannelObservations {
     /// Its position; `None` before the first subscription.
-    pub position: Option<Position>,
+    pub position: Option<DevicePosition>,
     /// Items without a gap among them.
-    pub runs: Vec<Run>,
+    pub runs: Vec<ContiguousItems>,
     /// Looks at the whole.
-    pub looks: Vec<Look>,
+    pub looks: Vec<FullRead>,
     /// Whether it has to look at the whole, because there was a gap.
     pub is_blind: bool,
 }
 
 /// Items without a gap among them.
 #[derive(Debug)]
-pub struct Run {
+pub struct ContiguousItems {
     /// They begin behind this one.
     pub from: u64,
     /// In order, each with when it was asked for, unless it came by itself.
@@ -37,7 +37,7 @@ pub struct Run {
 
 /// A look at the whole.
 #[derive(Debug)]
-pub struct Look {
+pub struct FullRead {
     /// Where the device was in the channel when it began to look.
     pub offset: u64,
     /// When it began.
@@ -48,7 +48,7 @@ pub struct Look {
 
 /// What is known of a channel when a device follows it.
 #[derive(Clone, Copy, Debug)]
-pub struct Known<'a> {
+pub struct SubscriptionContext<'a> {
     /// The history that all channels belong to.
     pub epoch: &'a str,
     /// The last item that has committed.
@@ -59,13 +59,13 @@ pub struct Known<'a> {
 
 /// The node's reply to a subscription.
 #[derive(Debug)]
-pub struct Begun {
+pub struct DeviceSubscribeReply {
     /// When it asked.
     pub asked: Time,
     /// The position that the device sent, if any.
-    pub since: Option<Position>,
+    pub since: Option<DevicePosition>,
     /// The position in the reply.
-    pub position: Position,
+    pub position: DevicePosition,
     /// Whether the reply says that recovery was requested.
     pub was_recovering: bool,
     /// Whether the reply says that nothing was missed.
@@ -74,14 +74,19 @@ pub struct Begun {
     pub missed: Vec<(u64, Value)>,
 }
 
-impl Seen {
+impl ChannelObservations {
     /// The device follows the channel from now on.
     ///
     /// # Errors
     ///
     /// Describes what is wrong with the reply.
-    pub fn begin(&mut self, begun: Begun, known: Known<'_>) -> Result<(), String> {
-        let Begun { asked, since, position, was_recovering, is_recovered, missed } = begun;
+    pub fn begin(
+        &mut self,
+        begun: DeviceSubscribeReply,
+        known: SubscriptionContext<'_>,
+    ) -> Result<(), String> {
+        let DeviceSubscribeReply { asked, since, position, was_recovering, is_recovered, missed } =
+            begun;
         holds(was_recovering == since.is_some(), || format!("{since:?} was not heard"))?;
         holds(position.epoch == known.epoch, || format!("{position:?} of {known:?}"))?;
         holds(position.offset <= known.last, || format!("{position:?} is ahead of {known:?}"))?;
@@ -93,7 +98,7 @@ impl Seen {
                 holds(!is_reachable, || format!("{since:?} was not recovered although {known:?}"))?;
             }
             self.is_blind = true;
-            self.runs.push(Run { from: position.offset, items: Vec::new() });
+            self.runs.push(ContiguousItems { from: position.offset, items: Vec::new() });
             self.position = Some(position);
             return Ok(());
         }
@@ -134,14 +139,15 @@ impl Seen {
 mod tests {
     use super::*;
 
-    const KNOWN: Known<'_> = Known { epoch: "e", last: 9, recovered_max: 3 };
+    const KNOWN: SubscriptionContext<'_> =
+        SubscriptionContext { epoch: "e", last: 9, recovered_max: 3 };
 
-    fn at(offset: u64) -> Position {
-        Position { epoch: "e".to_owned(), offset }
+    fn at(offset: u64) -> DevicePosition {
+        DevicePosition { epoch: "e".to_owned(), offset }
     }
 
-    fn begun(since: Option<Position>, position: u64, missed: &[u64]) -> Begun {
-        Begun {
+    fn begun(since: Option<DevicePosition>, position: u64, missed: &[u64]) -> DeviceSubscribeReply {
+        DeviceSubscribeReply {
             asked: Time(1),
             was_recovering: since.is_some(),
             is_recovered: since.is_some(),
@@ -152,8 +158,8 @@ mod tests {
     }
 
     /// A device that has items up to 6.
-    fn seen() -> Seen {
-        let mut seen = Seen::default();
+    fn seen() -> ChannelObservations {
+        let mut seen = ChannelObservations::default();
         seen.begin(begun(None, 5, &[]), KNOWN).unwrap();
         seen.pushed(6, Value::Null, 6).unwrap();
         seen
@@ -169,8 +175,8 @@ mod tests {
             (begun(Some(at(6)), 6, &[6, 7, 8, 9]), false),
             (begun(Some(at(6)), 9, &[7, 8, 9]), false),
             (begun(Some(at(5)), 5, &[6, 7, 8]), false),
-            (Begun { is_recovered: true, ..begun(None, 6, &[]) }, false),
-            (Begun { was_recovering: false, ..begun(Some(at(6)), 6, &[]) }, false),
+            (DeviceSubscribeReply { is_recovered: true, ..begun(None, 6, &[]) }, false),
+            (DeviceSubscribeReply { was_recovering: false, ..begun(Some(at(6)), 6, &[]) }, false),
             (begun(Some(at(6)), 6, &[7, 8, 9, 10]), false),
         ];
         for (number, (begun, expected)) in cases.into_iter().enumerate() {
@@ -180,8 +186,11 @@ mod tests {
 
     #[test]
     fn gaps_have_reasons() {
-        let not = |since, missed: &[u64]| Begun { is_recovered: false, ..begun(since, 9, missed) };
-        let other = Position { epoch: "f".to_owned(), offset: 6 };
+        let not = |since, missed: &[u64]| DeviceSubscribeReply {
+            is_recovered: false,
+            ..begun(since, 9, missed)
+        };
+        let other = DevicePosition { epoch: "f".to_owned(), offset: 6 };
         let cases = [
             (not(None, &[]), true),
             (not(Some(at(6)), &[]), false),

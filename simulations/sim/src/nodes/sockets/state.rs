@@ -11,46 +11,46 @@ use cluster::storage;
 use cluster::transport::NodeId;
 use entity::Offset;
 use entity::transaction::Part;
-use raft::machine::Changed;
+use raft::machine::AppliedChange;
 use runtime::client::Client;
 use runtime::clock::Clock;
 use tasks::{NodeContext, Shared};
 use tokio::task::JoinHandle;
 
-use super::book::Book;
-use super::deed::Deed;
-use super::door::Door;
-use super::plan::Plan;
-use super::seen::Seen;
-use super::topic::Topic;
+use super::book::ActionLog;
+use super::deed::ClientAction;
+use super::door::SimulatedGateway;
+use super::plan::SocketPlan;
+use super::seen::ChannelObservations;
+use super::topic::FollowedChannel;
 
 /// All devices, and the doors that they come in through.
-pub struct Sockets {
+pub struct SocketWorkload {
     /// What the seed means.
-    pub plan: Plan,
+    pub plan: SocketPlan,
     /// What happened.
-    pub counts: Cell<Counts>,
-    pub(super) doors: RefCell<BTreeMap<NodeId, Door>>,
-    pub(super) book: RefCell<Book>,
-    pub(super) seen: RefCell<BTreeMap<(usize, Topic), Seen>>,
+    pub counts: Cell<SocketCounts>,
+    pub(super) doors: RefCell<BTreeMap<NodeId, SimulatedGateway>>,
+    pub(super) book: RefCell<ActionLog>,
+    pub(super) seen: RefCell<BTreeMap<(usize, FollowedChannel), ChannelObservations>>,
     /// What each device is to do.
-    pub(super) todo: RefCell<Vec<VecDeque<Deed>>>,
+    pub(super) todo: RefCell<Vec<VecDeque<ClientAction>>>,
     /// Which of them have done it, and follow everything.
     pub(super) idle: RefCell<Vec<bool>>,
     /// The epoch of all positions, once a device has received it.
     pub(super) epoch: RefCell<Option<String>>,
     pub(super) living: RefCell<Vec<JoinHandle<()>>>,
     /// What has committed.
-    pub(super) committed: Arc<Shared<Committed>>,
+    pub(super) committed: Arc<Shared<CommittedOffsets>>,
 }
 
 /// The last item of each stream that devices may follow, as any replica has applied it.
 #[derive(Debug, Default)]
-pub(super) struct Committed(BTreeMap<Vec<u8>, u64>);
+pub(super) struct CommittedOffsets(BTreeMap<Vec<u8>, u64>);
 
 /// Counts of what happened to connected clients.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Counts {
+pub struct SocketCounts {
     /// Connections that were begun.
     pub connections: u64,
     /// Items that came by themselves.
@@ -71,7 +71,7 @@ pub struct Counts {
     pub stopped: u64,
 }
 
-impl Counts {
+impl SocketCounts {
     /// Adds those of another seed.
     pub fn add(&mut self, other: &Self) {
         self.connections += other.connections;
@@ -86,11 +86,11 @@ impl Counts {
     }
 }
 
-impl Sockets {
+impl SocketWorkload {
     /// Starts without devices.
-    pub fn new(plan: Plan) -> Self {
+    pub fn new(plan: SocketPlan) -> Self {
         let (users, devices) = (plan.users, plan.devices.len());
-        let book = Book { users: vec![None; users], ..Book::default() };
+        let book = ActionLog { users: vec![None; users], ..ActionLog::default() };
         Self {
             plan,
             counts: Cell::default(),
@@ -113,36 +113,37 @@ impl Sockets {
         client: &Client,
         clock: &Arc<dyn Clock>,
     ) {
-        let door = Door::open(context, client, clock, Centrifugo::with_knobs(self.plan.knobs));
+        let door =
+            SimulatedGateway::open(context, client, clock, Centrifugo::with_knobs(self.plan.knobs));
         self.doors.borrow_mut().insert(node, door);
     }
 
     /// What a watcher of entries is to call with each change.
-    pub fn watch(&self) -> impl Fn(&Changed<'_>) + Send + Sync + 'static {
+    pub fn watch(&self) -> impl Fn(&AppliedChange<'_>) + Send + Sync + 'static {
         let committed = Arc::clone(&self.committed);
         move |changed| committed.with(|it| it.changed(changed))
     }
 
     /// Whose channel the devices of a user follow, once there is an account.
-    pub(super) fn owner(&self, user: usize, topic: Topic) -> Option<UserId> {
+    pub(super) fn owner(&self, user: usize, topic: FollowedChannel) -> Option<UserId> {
         self.book.borrow().users[topic.owner(user, self.plan.users)]
     }
 
     /// The last item of the channel that has committed.
-    pub(super) fn last(&self, user: usize, topic: Topic) -> u64 {
+    pub(super) fn last(&self, user: usize, topic: FollowedChannel) -> u64 {
         let owner = self.owner(user, topic);
         owner.map_or(0, |owner| self.committed.with(|it| it.last(&prefix(topic, owner))))
     }
 
-    pub(super) fn count(&self, count: impl FnOnce(&mut Counts)) {
+    pub(super) fn count(&self, count: impl FnOnce(&mut SocketCounts)) {
         let mut counts = self.counts.get();
         count(&mut counts);
         self.counts.set(counts);
     }
 }
 
-impl Committed {
-    fn changed(&mut self, changed: &Changed<'_>) {
+impl CommittedOffsets {
+    fn changed(&mut self, changed: &AppliedChange<'_>) {
         let records = changed.steps.into_iter().flatten().filter_map(|it| it.record.as_ref());
         let records = records.flat_map(|it| cluster::sharing::split(changed.group, it.clone()));
         let writes = records.flat_map(|it| it.1.writes);
@@ -168,13 +169,13 @@ fn is_item(key: &[u8]) -> bool {
 }
 
 /// What the keys of all items begin with.
-fn prefix(topic: Topic, owner: UserId) -> Vec<u8> {
+fn prefix(topic: FollowedChannel, owner: UserId) -> Vec<u8> {
     let mut first = storage::stream_items(&topic.stream(owner), Offset(0), 1).from;
     first.truncate(first.len() - size_of::<u64>());
     first
 }
 
-impl fmt::Display for Counts {
+impl fmt::Display for SocketCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { connections, pushed, recovered, gaps, .. } = self;
         write!(f, "sockets {connections} pushed {pushed} recovered {recovered} gaps {gaps} ")

@@ -14,12 +14,12 @@ use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::{WebSocketStream, client_async};
 use workload::holds;
 
-use super::deed::{Deed, Outcome};
-use super::device::Device;
-use super::pipe::Pipe;
-use super::seen::{Begun, Known, Position};
-use super::topic::Topic;
-use crate::nodes::cluster::Phase;
+use super::deed::{ActionOutcome, ClientAction};
+use super::device::SimulatedDevice;
+use super::pipe::SimulatedPipe;
+use super::seen::{DevicePosition, DeviceSubscribeReply, SubscriptionContext};
+use super::topic::FollowedChannel;
+use crate::nodes::cluster::NodeWorldPhase;
 
 /// How long the handshake may take, and a frame until it has left.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -37,14 +37,14 @@ const RPC_MAX: Duration = Duration::from_secs(15);
 const TICK: Duration = Duration::from_millis(500);
 
 /// A connection.
-pub(super) struct Talk {
+pub(super) struct DeviceConnection {
     node: NodeId,
     /// Names commands.
     ids: u64,
-    asked: BTreeMap<u64, Asked>,
-    live: BTreeSet<Topic>,
+    asked: BTreeMap<u64, PendingSocketCommand>,
+    live: BTreeSet<FollowedChannel>,
     /// When a channel is followed again that could not be.
-    again: BTreeMap<Topic, Instant>,
+    again: BTreeMap<FollowedChannel, Instant>,
     /// Whether it has begun without a token.
     is_nobody: bool,
     is_welcome: bool,
@@ -59,16 +59,16 @@ pub(super) struct Talk {
 }
 
 /// What a command asked for.
-enum Asked {
+enum PendingSocketCommand {
     Connect,
     Ping,
     Topic {
-        topic: Topic,
-        since: Option<Position>,
+        topic: FollowedChannel,
+        since: Option<DevicePosition>,
         at: Time,
     },
     /// An unsubscription. Items that still arrive are ignored.
-    Left(Topic),
+    Left(FollowedChannel),
     /// Something that is not wanted any more.
     Nothing,
     Deed {
@@ -80,7 +80,7 @@ enum Asked {
 }
 
 /// Why a connection is over.
-enum End {
+enum DisconnectCause {
     /// It is broken, or one side has had enough.
     Over,
     /// The session of the device is over.
@@ -89,13 +89,13 @@ enum End {
     Wrong(String),
 }
 
-type Wire = WebSocketStream<Pipe>;
+type DeviceSocket = WebSocketStream<SimulatedPipe>;
 
-impl Talk {
-    pub(super) fn new(device: &mut Device, node: NodeId) -> Self {
+impl DeviceConnection {
+    pub(super) fn new(device: &mut SimulatedDevice, node: NodeId) -> Self {
         let now = Instant::now();
         let faults = device.sockets.plan.faults.clone();
-        let is_faulty = device.phase() == Phase::Faults;
+        let is_faulty = device.phase() == NodeWorldPhase::Faults;
         let mut once = |mean: Option<Duration>| {
             let mean = mean.filter(|_| is_faulty)?;
             let micros = u64::try_from(mean.as_micros()).expect("seconds");
@@ -126,7 +126,11 @@ impl Talk {
     /// # Errors
     ///
     /// What the node did wrong.
-    pub(super) async fn hold(mut self, device: &mut Device, pipe: Pipe) -> Result<(), String> {
+    pub(super) async fn hold(
+        mut self,
+        device: &mut SimulatedDevice,
+        pipe: SimulatedPipe,
+    ) -> Result<(), String> {
         let request = "ws://roost/connection/websocket";
         let shaken = timeout(TIMEOUT, client_async(request, pipe)).await;
         let Ok(Ok((mut wire, _))) = shaken else { return Ok(()) };
@@ -134,18 +138,22 @@ impl Talk {
         device.sockets.idle.borrow_mut()[device.number] = false;
         device.look = None;
         match end {
-            End::Over => Ok(()),
-            End::Out => {
+            DisconnectCause::Over => Ok(()),
+            DisconnectCause::Out => {
                 device.log_in_again();
                 Ok(())
             }
-            End::Wrong(what) => Err(format!("node {}: {what}", self.node.0)),
+            DisconnectCause::Wrong(what) => Err(format!("node {}: {what}", self.node.0)),
         }
     }
 
-    async fn talk(&mut self, device: &mut Device, wire: &mut Wire) -> Result<Infallible, End> {
+    async fn talk(
+        &mut self,
+        device: &mut SimulatedDevice,
+        wire: &mut DeviceSocket,
+    ) -> Result<Infallible, DisconnectCause> {
         let connect = json!({ "connect": { "token": device.token } });
-        let connect = self.command(connect, Asked::Connect);
+        let connect = self.command(connect, PendingSocketCommand::Connect);
         self.say(device, wire, vec![connect]).await?;
         loop {
             let lines = self.due(device)?;
@@ -160,7 +168,7 @@ impl Talk {
                 heard = wire.next() => {
                     let lines = match heard {
                         Some(Ok(message)) => self.heard(device, &message)?,
-                        Some(Err(_)) | None => return Err(End::Over),
+                        Some(Err(_)) | None => return Err(DisconnectCause::Over),
                     };
                     self.say(device, wire, lines).await?;
                 }
@@ -170,9 +178,9 @@ impl Talk {
     }
 
     /// Reads nothing for a while.
-    async fn stall(&mut self, device: &mut Device) {
+    async fn stall(&mut self, device: &mut SimulatedDevice) {
         let is_due = self.stall_at.is_some_and(|at| at <= Instant::now());
-        if is_due && !device.is_out() && device.phase() == Phase::Faults {
+        if is_due && !device.is_out() && device.phase() == NodeWorldPhase::Faults {
             self.stall_at = None;
             sleep(device.chance.duration(10_000..=15_000_000)).await;
             self.heard = Instant::now();
@@ -180,18 +188,18 @@ impl Talk {
     }
 
     /// What is to be said now.
-    fn due(&mut self, device: &mut Device) -> Result<Vec<Value>, End> {
+    fn due(&mut self, device: &mut SimulatedDevice) -> Result<Vec<Value>, DisconnectCause> {
         let now = Instant::now();
         if now >= self.silent_until(device) {
             device.sockets.count(|it| it.silent += 1);
-            return Err(End::Over);
+            return Err(DisconnectCause::Over);
         }
         // A device that has received its token reconnects with it.
         let is_somebody_else = self.is_nobody && !device.token.is_empty();
         let is_leaving =
-            device.phase() == Phase::Faults && self.leave_at.is_some_and(|at| at <= now);
+            device.phase() == NodeWorldPhase::Faults && self.leave_at.is_some_and(|at| at <= now);
         if is_leaving || is_somebody_else {
-            return Err(End::Over);
+            return Err(DisconnectCause::Over);
         }
         let mut lines = Vec::new();
         if !self.is_welcome {
@@ -199,44 +207,45 @@ impl Talk {
         }
         if !device.token.is_empty() {
             lines.extend(self.hop(device));
-            lines.extend(Topic::ALL.into_iter().filter_map(|it| self.follow(device, it)));
+            lines.extend(FollowedChannel::ALL.into_iter().filter_map(|it| self.follow(device, it)));
         }
         device.take_up();
         lines.extend(self.ask(device));
         lines.extend(self.look(device));
         if now >= self.ping_at && device.ping_period.is_some() {
             self.ping_at = now + device.ping_period.unwrap_or(SILENCE_MAX);
-            lines.push(self.command(json!({ "ping": {} }), Asked::Ping));
+            lines.push(self.command(json!({ "ping": {} }), PendingSocketCommand::Ping));
         }
         device.sockets.idle.borrow_mut()[device.number] = self.is_idle(device);
         Ok(lines)
     }
 
     /// Whether everything is done, and everything is followed.
-    fn is_idle(&self, device: &Device) -> bool {
+    fn is_idle(&self, device: &SimulatedDevice) -> bool {
         let is_free = device.hand.is_none() && device.look.is_none() && device.out_at.is_none();
-        let is_following = device.token.is_empty() || self.live.len() == Topic::ALL.len();
-        let sees = !device.with_seen(Topic::Feed, |it| it.is_blind);
+        let is_following = device.token.is_empty() || self.live.len() == FollowedChannel::ALL.len();
+        let sees = !device.with_seen(FollowedChannel::Feed, |it| it.is_blind);
         let has_no_orders = device.sockets.todo.borrow()[device.number].is_empty();
         is_free && is_following && sees && has_no_orders
     }
 
     /// Leaves a channel, if that is to be done now, whether it is followed by now or not.
-    fn hop(&mut self, device: &mut Device) -> Option<Value> {
-        self.hop_at.filter(|at| *at <= Instant::now() && device.phase() == Phase::Faults)?;
+    fn hop(&mut self, device: &mut SimulatedDevice) -> Option<Value> {
+        self.hop_at
+            .filter(|at| *at <= Instant::now() && device.phase() == NodeWorldPhase::Faults)?;
         self.hop_at = None;
-        let topic = *device.chance.pick(&Topic::ALL);
+        let topic = *device.chance.pick(&FollowedChannel::ALL);
         let owner = device.sockets.owner(device.user, topic)?;
         self.live.remove(&topic);
         for asked in self.asked.values_mut().filter(|it| it.is_for(topic)) {
-            *asked = Asked::Nothing;
+            *asked = PendingSocketCommand::Nothing;
         }
         let leave = json!({ "unsubscribe": { "channel": topic.channel(owner) } });
-        Some(self.command(leave, Asked::Left(topic)))
+        Some(self.command(leave, PendingSocketCommand::Left(topic)))
     }
 
     /// Follows a channel, if that is to be done now.
-    fn follow(&mut self, device: &mut Device, topic: Topic) -> Option<Value> {
+    fn follow(&mut self, device: &mut SimulatedDevice, topic: FollowedChannel) -> Option<Value> {
         let is_asked = self.asked.values().any(|it| it.is_for(topic));
         let is_early = self.again.get(&topic).is_some_and(|at| *at > Instant::now());
         if self.live.contains(&topic) || is_asked || is_early {
@@ -245,7 +254,7 @@ impl Talk {
         let owner = device.sockets.owner(device.user, topic)?;
         let mut since = device.position(topic);
         let lies = device.sockets.plan.faults.lies;
-        let is_calm = device.phase() != Phase::Faults;
+        let is_calm = device.phase() != NodeWorldPhase::Faults;
         if let Some(position) = &mut since
             && device.chance.hits(lies)
             && !is_calm
@@ -258,31 +267,32 @@ impl Talk {
             }
         }
         let mut subscribe = json!({ "channel": topic.channel(owner) });
-        if let Some(Position { epoch, offset }) = &since {
+        if let Some(DevicePosition { epoch, offset }) = &since {
             subscribe["recover"] = json!(true);
             subscribe["epoch"] = json!(epoch);
             subscribe["offset"] = json!(offset);
         }
-        let asked = Asked::Topic { topic, since, at: device.now() };
+        let asked = PendingSocketCommand::Topic { topic, since, at: device.now() };
         Some(self.command(json!({ "subscribe": subscribe }), asked))
     }
 
     /// Asks for what the device has in hand, if that goes over this connection.
-    fn ask(&mut self, device: &Device) -> Option<Value> {
+    fn ask(&mut self, device: &SimulatedDevice) -> Option<Value> {
         let hand = device.hand.as_ref().filter(|it| !it.is_http)?;
-        let is_asked = self.asked.values().any(|it| matches!(it, Asked::Deed { .. }));
+        let is_asked =
+            self.asked.values().any(|it| matches!(it, PendingSocketCommand::Deed { .. }));
         if is_asked || hand.at > Instant::now() {
             return None;
         }
         let (method, data) = hand.deed.rpc(&hand.key);
         let rpc = json!({ "rpc": { "method": method, "data": data } });
-        Some(self.command(rpc, Asked::Deed { at: Instant::now() }))
+        Some(self.command(rpc, PendingSocketCommand::Deed { at: Instant::now() }))
     }
 
     /// Begins to look at the whole, if that is to be done.
-    fn look(&mut self, device: &mut Device) -> Option<Value> {
-        let is_live = self.live.contains(&Topic::Feed);
-        let is_blind = device.with_seen(Topic::Feed, |it| it.is_blind);
+    fn look(&mut self, device: &mut SimulatedDevice) -> Option<Value> {
+        let is_live = self.live.contains(&FollowedChannel::Feed);
+        let is_blind = device.with_seen(FollowedChannel::Feed, |it| it.is_blind);
         if device.look.is_some() || !is_live || !is_blind || self.look_at > Instant::now() {
             return None;
         }
@@ -291,19 +301,24 @@ impl Talk {
     }
 
     fn page(&mut self, cursor: Option<String>) -> Value {
-        let (method, data) = Deed::Page { cursor }.rpc("");
+        let (method, data) = ClientAction::Page { cursor }.rpc("");
         let rpc = json!({ "rpc": { "method": method, "data": data } });
-        self.command(rpc, Asked::Look { at: Instant::now() })
+        self.command(rpc, PendingSocketCommand::Look { at: Instant::now() })
     }
 
-    fn command(&mut self, mut command: Value, asked: Asked) -> Value {
+    fn command(&mut self, mut command: Value, asked: PendingSocketCommand) -> Value {
         self.ids += 1;
         self.asked.insert(self.ids, asked);
         command["id"] = json!(self.ids);
         command
     }
 
-    async fn say(&self, device: &Device, wire: &mut Wire, lines: Vec<Value>) -> Result<(), End> {
+    async fn say(
+        &self,
+        device: &SimulatedDevice,
+        wire: &mut DeviceSocket,
+        lines: Vec<Value>,
+    ) -> Result<(), DisconnectCause> {
         if lines.is_empty() {
             return Ok(());
         }
@@ -311,22 +326,27 @@ impl Talk {
         let frame = lines.join("\n");
         device.world.note("said", &[device.number as u64], frame.as_bytes());
         let sent = timeout(TIMEOUT, wire.send(Message::text(frame))).await;
-        sent.map_err(|_late| End::Over)?.map_err(|_broken| End::Over)
+        sent.map_err(|_late| DisconnectCause::Over)?.map_err(|_broken| DisconnectCause::Over)
     }
 
     /// Until when something has to come.
-    fn silent_until(&self, device: &Device) -> Instant {
+    fn silent_until(&self, device: &SimulatedDevice) -> Instant {
         let silence = device.ping_period.map_or(SILENCE_MAX, |it| it + ANSWER_MAX);
         let asked = self.asked.values().filter_map(|it| match it {
-            Asked::Deed { at } | Asked::Look { at } => Some(*at + RPC_MAX),
-            Asked::Connect => Some(self.opened + RPC_MAX),
-            Asked::Ping | Asked::Topic { .. } | Asked::Left(_) | Asked::Nothing => None,
+            PendingSocketCommand::Deed { at } | PendingSocketCommand::Look { at } => {
+                Some(*at + RPC_MAX)
+            }
+            PendingSocketCommand::Connect => Some(self.opened + RPC_MAX),
+            PendingSocketCommand::Ping
+            | PendingSocketCommand::Topic { .. }
+            | PendingSocketCommand::Left(_)
+            | PendingSocketCommand::Nothing => None,
         });
         asked.fold(self.heard + silence, Instant::min)
     }
 
     /// When there is something to do, if nothing comes.
-    fn next(&self, device: &Device) -> Instant {
+    fn next(&self, device: &SimulatedDevice) -> Instant {
         let tick = Instant::now() + TICK;
         let times = [self.silent_until(device), self.ping_at];
         let wishes =
@@ -336,7 +356,11 @@ impl Talk {
     }
 
     /// Learns what a message says. Returns what is to be said to it.
-    fn heard(&mut self, device: &mut Device, message: &Message) -> Result<Vec<Value>, End> {
+    fn heard(
+        &mut self,
+        device: &mut SimulatedDevice,
+        message: &Message,
+    ) -> Result<Vec<Value>, DisconnectCause> {
         self.heard = Instant::now();
         let frame = match message {
             Message::Text(frame) => frame,
@@ -347,19 +371,19 @@ impl Talk {
         };
         device.world.note("heard", &[device.number as u64], frame.as_bytes());
         if device.is_served_long(self.opened) {
-            return Err(End::Wrong(format!("its session is over: {frame}")));
+            return Err(DisconnectCause::Wrong(format!("its session is over: {frame}")));
         }
         let mut lines = Vec::new();
         for line in frame.lines() {
             let said: Value = serde_json::from_str(line)
-                .map_err(|error| End::Wrong(format!("{error}: {line}")))?;
+                .map_err(|error| DisconnectCause::Wrong(format!("{error}: {line}")))?;
             let answer = self.learn(device, &said);
-            lines.extend(answer.map_err(|what| End::Wrong(format!("{what}: {line}")))?);
+            lines.extend(answer.map_err(|what| DisconnectCause::Wrong(format!("{what}: {line}")))?);
         }
         Ok(lines)
     }
 
-    fn closed(&self, device: &Device, close: Option<&CloseFrame>) -> End {
+    fn closed(&self, device: &SimulatedDevice, close: Option<&CloseFrame>) -> DisconnectCause {
         let code = close.map_or(0, |it| u16::from(it.code));
         device.sockets.count(|it| match code {
             3_001 => it.stopped += 1,
@@ -370,15 +394,19 @@ impl Talk {
         // wrong.
         let is_late = code == 3_502 && self.opened.elapsed() >= Duration::from_secs(10);
         match code {
-            0 | 1_000..=1_011 | 3_000..3_500 => End::Over,
-            3_500 if device.is_out() => End::Out,
-            _ if is_late => End::Over,
-            _ => End::Wrong(format!("closed: {close:?}")),
+            0 | 1_000..=1_011 | 3_000..3_500 => DisconnectCause::Over,
+            3_500 if device.is_out() => DisconnectCause::Out,
+            _ if is_late => DisconnectCause::Over,
+            _ => DisconnectCause::Wrong(format!("closed: {close:?}")),
         }
     }
 
     /// Learns what a line says. Returns what is to be said to it.
-    fn learn(&mut self, device: &mut Device, said: &Value) -> Result<Option<Value>, String> {
+    fn learn(
+        &mut self,
+        device: &mut SimulatedDevice,
+        said: &Value,
+    ) -> Result<Option<Value>, String> {
         if said.as_object().is_some_and(serde_json::Map::is_empty) {
             return Ok(Some(json!({})));
         }
@@ -386,18 +414,22 @@ impl Talk {
             return self.pushed(device, &said["push"]).map(|()| None);
         };
         let asked = self.asked.remove(&id).ok_or("nobody asked")?;
-        let error = said.get("error").map(|it| Outcome::error(code(it), it));
+        let error = said.get("error").map(|it| ActionOutcome::error(code(it), it));
         match asked {
-            Asked::Connect => {
+            PendingSocketCommand::Connect => {
                 let is_welcome = said["connect"]["client"].is_string();
                 self.is_welcome = is_welcome;
                 is_welcome.then_some(None).ok_or_else(|| "no welcome".to_owned())
             }
-            Asked::Ping | Asked::Left(_) | Asked::Nothing => Ok(None),
-            Asked::Topic { topic, since, at } => {
+            PendingSocketCommand::Ping
+            | PendingSocketCommand::Left(_)
+            | PendingSocketCommand::Nothing => Ok(None),
+            PendingSocketCommand::Topic { topic, since, at } => {
                 match error {
                     None => self.begin(device, topic, since, at, &said["subscribe"])?,
-                    Some(Outcome::Done(_) | Outcome::Refused(_)) if !device.is_out() => {
+                    Some(ActionOutcome::Done(_) | ActionOutcome::Refused(_))
+                        if !device.is_out() =>
+                    {
                         return Err("not followed".to_owned());
                     }
                     Some(_) => {
@@ -407,14 +439,15 @@ impl Talk {
                 }
                 Ok(None)
             }
-            Asked::Deed { .. } => {
-                device
-                    .conclude(error.unwrap_or_else(|| Outcome::Done(said["rpc"]["data"].clone())));
+            PendingSocketCommand::Deed { .. } => {
+                device.conclude(
+                    error.unwrap_or_else(|| ActionOutcome::Done(said["rpc"]["data"].clone())),
+                );
                 Ok(None)
             }
-            Asked::Look { .. } => match error {
+            PendingSocketCommand::Look { .. } => match error {
                 None => Ok(device.looked(&said["rpc"]["data"]).map(|next| self.page(Some(next)))),
-                Some(Outcome::Done(_) | Outcome::Refused(_)) if !device.is_out() => {
+                Some(ActionOutcome::Done(_) | ActionOutcome::Refused(_)) if !device.is_out() => {
                     Err("no feed".to_owned())
                 }
                 Some(_) => {
@@ -429,9 +462,9 @@ impl Talk {
     /// A channel is followed from now on.
     fn begin(
         &mut self,
-        device: &Device,
-        topic: Topic,
-        since: Option<Position>,
+        device: &SimulatedDevice,
+        topic: FollowedChannel,
+        since: Option<DevicePosition>,
         asked: Time,
         said: &Value,
     ) -> Result<(), String> {
@@ -441,9 +474,9 @@ impl Talk {
         let sockets = &device.sockets;
         let first = sockets.epoch.borrow_mut().get_or_insert_with(|| epoch.to_owned()).clone();
         let recovered_max = sockets.plan.knobs.recovered_max as u64;
-        let begun = Begun {
+        let begun = DeviceSubscribeReply {
             asked,
-            position: Position {
+            position: DevicePosition {
                 epoch: epoch.to_owned(),
                 offset: said["offset"].as_u64().ok_or("no offset")?,
             },
@@ -459,15 +492,22 @@ impl Talk {
         });
         self.live.insert(topic);
         let last = sockets.last(device.user, topic);
-        device.with_seen(topic, |it| it.begin(begun, Known { epoch: &first, last, recovered_max }))
+        device.with_seen(topic, |it| {
+            it.begin(begun, SubscriptionContext { epoch: &first, last, recovered_max })
+        })
     }
 
-    fn pushed(&mut self, device: &Device, push: &Value) -> Result<(), String> {
+    fn pushed(&mut self, device: &SimulatedDevice, push: &Value) -> Result<(), String> {
         let channel = push["channel"].as_str().ok_or("no channel")?;
-        let name = |it: &Topic| Some(it.channel(device.sockets.owner(device.user, *it)?));
-        let topic = Topic::ALL.into_iter().find(|it| name(it).as_deref() == Some(channel));
+        let name = |it: &FollowedChannel| Some(it.channel(device.sockets.owner(device.user, *it)?));
+        let topic =
+            FollowedChannel::ALL.into_iter().find(|it| name(it).as_deref() == Some(channel));
         let topic = topic.ok_or("there is no such channel")?;
-        if self.asked.values().any(|it| matches!(it, Asked::Left(left) if *left == topic)) {
+        if self
+            .asked
+            .values()
+            .any(|it| matches!(it, PendingSocketCommand::Left(left) if *left == topic))
+        {
             return Ok(());
         }
         holds(self.live.contains(&topic), || "it is not followed".to_owned())?;
@@ -483,8 +523,8 @@ impl Talk {
     }
 }
 
-impl Asked {
-    fn is_for(&self, wanted: Topic) -> bool {
+impl PendingSocketCommand {
+    fn is_for(&self, wanted: FollowedChannel) -> bool {
         matches!(self, Self::Topic { topic, .. } if *topic == wanted)
     }
 }

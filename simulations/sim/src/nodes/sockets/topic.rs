@@ -12,7 +12,7 @@ use entity::{Address, Key, Kind, Stream};
 
 /// A channel that every device follows.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub enum Topic {
+pub enum FollowedChannel {
     /// What is new for the user.
     Feed,
     /// The user's follows and unfollows.
@@ -21,7 +21,7 @@ pub enum Topic {
     Posts,
 }
 
-impl Topic {
+impl FollowedChannel {
     /// All of them.
     pub const ALL: [Self; 3] = [Self::Feed, Self::Follows, Self::Posts];
 

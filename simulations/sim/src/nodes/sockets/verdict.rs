@@ -11,12 +11,12 @@ use entity::{Data, Offset, Time};
 use serde_json::{Value, json};
 use workload::holds;
 
-use super::book::{Book, Post};
-use super::seen::{Look, Run};
-use super::state::Sockets;
-use super::topic::Topic;
+use super::book::{ActionLog, LoggedPost};
+use super::seen::{ContiguousItems, FullRead};
+use super::state::SocketWorkload;
+use super::topic::FollowedChannel;
 use crate::chance::Rng;
-use crate::nodes::cluster::World;
+use crate::nodes::cluster::NodeWorld;
 
 /// How old what is shown may be, by the clock of a node that is slow, and a little more.
 const AGE_MAX: Duration = Duration::from_millis(1_050);
@@ -29,7 +29,7 @@ const ATTEMPTS_MAX: u32 = 50;
 
 /// What streams hold when everything has settled.
 #[derive(Debug, Default)]
-pub struct Truth {
+pub struct FinalStreams {
     /// What has come into the feed of each user, in order.
     feeds: Vec<Vec<FeedItem>>,
     /// Each user's follows and unfollows, in order.
@@ -39,43 +39,47 @@ pub struct Truth {
 }
 
 /// A post that came, or that went.
-type Change = (String, bool);
+type PostStreamChange = (String, bool);
 
 /// The post that each user publishes after the faults have ended.
 pub fn last_words(user: usize) -> String {
     format!("the last words of {user}")
 }
 
-impl Truth {
+impl FinalStreams {
     /// Reads all streams.
     ///
     /// # Errors
     ///
     /// What cannot be read.
-    pub async fn read(sockets: &Sockets, world: &World) -> Result<Self, String> {
+    pub async fn read(sockets: &SocketWorkload, world: &NodeWorld) -> Result<Self, String> {
         let users: Vec<_> = sockets.book.borrow().users.iter().copied().flatten().collect();
         let mut truth = Self::default();
         for user in users {
-            truth.feeds.push(read(world, Topic::Feed, user).await?);
-            truth.follows.push(read(world, Topic::Follows, user).await?);
-            truth.posts.push(read(world, Topic::Posts, user).await?);
+            truth.feeds.push(read(world, FollowedChannel::Feed, user).await?);
+            truth.follows.push(read(world, FollowedChannel::Follows, user).await?);
+            truth.posts.push(read(world, FollowedChannel::Posts, user).await?);
         }
         Ok(truth)
     }
 
     /// How many items the channel has that the devices of a user follow.
-    fn last(&self, user: usize, topic: Topic) -> u64 {
+    fn last(&self, user: usize, topic: FollowedChannel) -> u64 {
         let owner = topic.owner(user, self.feeds.len());
         let count = match topic {
-            Topic::Feed => self.feeds[owner].len(),
-            Topic::Follows => self.follows[owner].len(),
-            Topic::Posts => self.posts[owner].len(),
+            FollowedChannel::Feed => self.feeds[owner].len(),
+            FollowedChannel::Follows => self.follows[owner].len(),
+            FollowedChannel::Posts => self.posts[owner].len(),
         };
         count as u64
     }
 }
 
-async fn read<T: Data>(world: &World, topic: Topic, user: UserId) -> Result<Vec<T>, String> {
+async fn read<T: Data>(
+    world: &NodeWorld,
+    topic: FollowedChannel,
+    user: UserId,
+) -> Result<Vec<T>, String> {
     let stream = topic.stream(user);
     let mut chance = Rng::of(world.parts.plan.seed, "sockets: truth");
     let mut items: Vec<T> = Vec::new();
@@ -99,10 +103,10 @@ async fn read<T: Data>(world: &World, topic: Topic, user: UserId) -> Result<Vec<
 }
 
 /// A device that has not seen everything.
-pub fn behind(sockets: &Sockets, truth: &Truth) -> Option<String> {
+pub fn behind(sockets: &SocketWorkload, truth: &FinalStreams) -> Option<String> {
     let seen = sockets.seen.borrow();
     for (number, user) in sockets.plan.devices.iter().enumerate() {
-        for topic in Topic::ALL {
+        for topic in FollowedChannel::ALL {
             let position = seen.get(&(number, topic)).and_then(|it| it.position.as_ref());
             let last = truth.last(*user, topic);
             if position.is_none_or(|it| it.offset != last) {
@@ -118,9 +122,9 @@ pub fn behind(sockets: &Sockets, truth: &Truth) -> Option<String> {
 /// # Errors
 ///
 /// What is wrong.
-pub fn judge(sockets: &Sockets, truth: &Truth) -> Result<(), String> {
+pub fn judge(sockets: &SocketWorkload, truth: &FinalStreams) -> Result<(), String> {
     let (book, seen) = (sockets.book.borrow(), sockets.seen.borrow());
-    let court = Court { book: &book, truth, posts: by_id(&book)? };
+    let court = DeliveryChecker { book: &book, truth, posts: by_id(&book)? };
     for (user, posts) in truth.posts[..book.users.len()].iter().enumerate() {
         court.feed(user).map_err(|what| format!("the feed of user {user}: {what}"))?;
         let changes = posts.iter().map(posted);
@@ -136,7 +140,7 @@ pub fn judge(sockets: &Sockets, truth: &Truth) -> Result<(), String> {
         for look in &seen.looks {
             court.look(user, look).map_err(named)?;
         }
-        if *topic == Topic::Feed {
+        if *topic == FollowedChannel::Feed {
             let last = seen.looks.last().ok_or_else(|| named("it has never looked".to_owned()))?;
             court.last_look(user, last).map_err(named)?;
         }
@@ -145,7 +149,7 @@ pub fn judge(sockets: &Sockets, truth: &Truth) -> Result<(), String> {
 }
 
 /// Posts by their ids. All have one: publishers retry until they get an answer.
-fn by_id(book: &Book) -> Result<BTreeMap<&str, (&str, &Post)>, String> {
+fn by_id(book: &ActionLog) -> Result<BTreeMap<&str, (&str, &LoggedPost)>, String> {
     let mut posts = BTreeMap::new();
     for (body, post) in &book.posts {
         let id = post.id.as_deref().ok_or_else(|| format!("nobody was told of {body:?}"))?;
@@ -156,13 +160,13 @@ fn by_id(book: &Book) -> Result<BTreeMap<&str, (&str, &Post)>, String> {
 }
 
 /// Compares what was done, what is there, and what was seen.
-struct Court<'a> {
-    book: &'a Book,
-    truth: &'a Truth,
-    posts: BTreeMap<&'a str, (&'a str, &'a Post)>,
+struct DeliveryChecker<'a> {
+    book: &'a ActionLog,
+    truth: &'a FinalStreams,
+    posts: BTreeMap<&'a str, (&'a str, &'a LoggedPost)>,
 }
 
-impl Court<'_> {
+impl DeliveryChecker<'_> {
     /// Checks a feed: it holds the user's own posts and those of authors followed throughout, once and
     /// in the order of publishing, each withdrawal once behind its post, and the last post of every
     /// followed author.
@@ -182,7 +186,11 @@ impl Court<'_> {
     }
 
     /// Every post of an author comes once and in the order of publishing, and its end once, behind it.
-    fn whole(&self, items: impl Iterator<Item = Change>, author: usize) -> Result<(), String> {
+    fn whole(
+        &self,
+        items: impl Iterator<Item = PostStreamChange>,
+        author: usize,
+    ) -> Result<(), String> {
         let (mut there, mut gone) = (BTreeSet::new(), BTreeSet::new());
         let mut orders: BTreeMap<usize, u64> = BTreeMap::new();
         for (id, is_gone) in items {
@@ -212,19 +220,24 @@ impl Court<'_> {
     }
 
     /// Items are those of the stream, each in its place, as they were to be shown at the time.
-    fn run(&self, user: usize, topic: Topic, run: &Run) -> Result<(), String> {
+    fn run(
+        &self,
+        user: usize,
+        topic: FollowedChannel,
+        run: &ContiguousItems,
+    ) -> Result<(), String> {
         for (offset, (asked, item)) in (run.from..).zip(&run.items) {
             let place = usize::try_from(offset).expect("a few");
             let is_right = match topic {
-                Topic::Feed => {
+                FollowedChannel::Feed => {
                     let items = &self.truth.feeds[user];
                     items.get(place).is_some_and(|it| self.may_show(it, item, *asked))
                 }
-                Topic::Follows => {
+                FollowedChannel::Follows => {
                     let event = self.truth.follows[user].get(place);
                     event.is_some_and(|it| json!(it) == *item)
                 }
-                Topic::Posts => {
+                FollowedChannel::Posts => {
                     let owner = topic.owner(user, self.truth.posts.len());
                     let change = self.truth.posts[owner].get(place);
                     change.is_some_and(|it| self.may_report(it, item, *asked))
@@ -266,7 +279,7 @@ impl Court<'_> {
     }
 
     /// Whether a post is shown as it was written.
-    fn is_shown(&self, shown: &Value, body: &str, post: &Post) -> bool {
+    fn is_shown(&self, shown: &Value, body: &str, post: &LoggedPost) -> bool {
         let author = self.book.users[post.author].map(|it| it.to_string());
         shown["body"] == body
             && shown["post"].as_str() == post.id.as_deref()
@@ -276,7 +289,7 @@ impl Court<'_> {
 
     /// A look at the whole has everything that had come into the feed before, newest first. What is on its way there
     /// may be there as well.
-    fn look(&self, user: usize, look: &Look) -> Result<(), String> {
+    fn look(&self, user: usize, look: &FullRead) -> Result<(), String> {
         let mut found = Vec::new();
         for shown in look.items.iter().rev() {
             let id = shown["post"].as_str().unwrap_or_default();
@@ -298,12 +311,12 @@ impl Court<'_> {
     }
 
     /// Whether a post cannot have left the feed of a user, nor not have come there.
-    fn is_sure(&self, user: usize, post: &Post) -> bool {
+    fn is_sure(&self, user: usize, post: &LoggedPost) -> bool {
         post.deleted_from.is_none() && self.is_steady(user, post.author)
     }
 
     /// When everything has settled, the feed has all posts of those who are followed, newest first.
-    fn last_look(&self, user: usize, look: &Look) -> Result<(), String> {
+    fn last_look(&self, user: usize, look: &FullRead) -> Result<(), String> {
         // Texts of ids sort as the ids do.
         let items = self.posts.iter().rev().filter_map(|(id, (_, post))| {
             let is_there = post.deleted_by.is_none() && self.follows(user, post.author);
@@ -315,7 +328,7 @@ impl Court<'_> {
     }
 
     /// The post that an item is of.
-    fn found(&self, item: &FeedItem) -> Option<(&str, &Post)> {
+    fn found(&self, item: &FeedItem) -> Option<(&str, &LoggedPost)> {
         let (FeedItem::Post { post, .. }
         | FeedItem::Withdrawn { post, .. }
         | FeedItem::Edited { post, .. }) = item;
@@ -332,7 +345,7 @@ impl Court<'_> {
 }
 
 /// A post that has come into a feed, or has left it.
-fn delivered(item: &FeedItem) -> Change {
+fn delivered(item: &FeedItem) -> PostStreamChange {
     match item {
         FeedItem::Post { post, .. } | FeedItem::Edited { post, .. } => (post.to_string(), false),
         FeedItem::Withdrawn { post, .. } => (post.to_string(), true),
@@ -340,7 +353,7 @@ fn delivered(item: &FeedItem) -> Change {
 }
 
 /// A post that was published, or deleted.
-fn posted(change: &PostChange) -> Change {
+fn posted(change: &PostChange) -> PostStreamChange {
     match change {
         PostChange::Published { post, .. } | PostChange::Edited { post, .. } => {
             (post.to_string(), false)
@@ -350,7 +363,7 @@ fn posted(change: &PostChange) -> Change {
 }
 
 /// Whether a post may be shown to a request sent at `asked`: answers are at most a second old.
-fn may_be_there(post: &Post, asked: Option<Time>) -> bool {
+fn may_be_there(post: &LoggedPost, asked: Option<Time>) -> bool {
     let deleted = post.deleted_by.zip(asked);
     deleted.is_none_or(|(by, asked)| asked.since(by) <= AGE_MAX)
 }

@@ -11,7 +11,7 @@ use crate::stores::partition::tx::{ROW_BYTES, Tx};
 
 /// The options of `RESTORE`.
 #[derive(Default)]
-struct Options {
+struct RestoreOptions {
     replaces: bool,
     is_absolute: bool,
     idle_seconds: Option<u64>,
@@ -19,7 +19,7 @@ struct Options {
 }
 
 pub(super) fn dump(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let value = tx.entry(args.take()?).record.map(|it| read(tx, &it.value));
+    let value = tx.entry(args.take()?).record.map(|it| read_value(tx, &it.value));
     Ok(value.filter(|it| !it.is_empty()).map(|it| rdb::payload::of(&it)).into())
 }
 
@@ -44,15 +44,15 @@ pub(super) fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     if value.is_empty() || expires_at.is_some_and(|it| it <= tx.now) {
         tx.delete(entry);
     } else {
-        let value = write(tx, value)?;
+        let value = write_value(tx, value)?;
         tx.set(entry, value, expires_at);
         tx.set_use(key, options.idle_seconds, options.uses);
     }
     Ok(Reply::ok())
 }
 
-fn options(args: &mut Args<'_>) -> Result<Options, Error> {
-    let mut options = Options::default();
+fn options(args: &mut Args<'_>) -> Result<RestoreOptions, Error> {
+    let mut options = RestoreOptions::default();
     while let Some(option) = args.option() {
         match &*option {
             "replace" => options.replaces = true,
@@ -83,7 +83,7 @@ fn refusal(error: &rdb::Error) -> Error {
     }
 }
 
-fn read(tx: &mut Tx<'_>, value: &Value) -> rdb::Value {
+fn read_value(tx: &mut Tx<'_>, value: &Value) -> rdb::Value {
     let of = match value {
         Value::String(blob) => return rdb::Value::String(tx.load(blob)),
         Value::Collection(collection) => collection,
@@ -107,12 +107,12 @@ fn read(tx: &mut Tx<'_>, value: &Value) -> rdb::Value {
             });
             rdb::Value::Hash(fields.collect())
         }
-        Type::Stream => rdb::Value::Stream(dump_streams::read(tx, of)),
+        Type::Stream => rdb::Value::Stream(dump_streams::read_stream(tx, of)),
     }
 }
 
 /// Writes the rows of a value. It refuses before the first of them.
-fn write(tx: &mut Tx<'_>, value: rdb::Value) -> Result<Value, Error> {
+fn write_value(tx: &mut Tx<'_>, value: rdb::Value) -> Result<Value, Error> {
     Ok(Value::Collection(Box::new(match value {
         rdb::Value::String(bytes) => return Ok(Value::String(tx.store(&bytes))),
         rdb::Value::List(items) => {
@@ -134,7 +134,7 @@ fn write(tx: &mut Tx<'_>, value: rdb::Value) -> Result<Value, Error> {
             set
         }
         rdb::Value::Hash(fields) => write_hash(tx, fields),
-        rdb::Value::Stream(stream) => dump_streams::write(tx, stream)?,
+        rdb::Value::Stream(stream) => dump_streams::write_stream(tx, stream)?,
     })))
 }
 

@@ -15,7 +15,7 @@ use crate::stores::partition::rows::{
 };
 use crate::stores::partition::tx::Tx;
 
-pub(super) fn read(tx: &mut Tx<'_>, stream: &Collection) -> rdb::Stream {
+pub(super) fn read_stream(tx: &mut Tx<'_>, stream: &Collection) -> rdb::Stream {
     let entries = streams::entries(tx, stream, (stream.low, stream.high), Order::Up, usize::MAX);
     let groups = stream_info::groups(tx, stream);
     let entries = entries.into_iter().map(|(id, element)| {
@@ -46,7 +46,7 @@ fn read_group(tx: &mut Tx<'_>, group: &OpenGroup) -> rdb::Group {
     }
 }
 
-pub(super) fn write(tx: &mut Tx<'_>, from: rdb::Stream) -> Result<Collection, Error> {
+pub(super) fn write_stream(tx: &mut Tx<'_>, from: rdb::Stream) -> Result<Collection, Error> {
     for name in from.groups.iter().flat_map(|(name, it)| it.consumers.keys().chain([name])) {
         groups::name(name)?;
     }

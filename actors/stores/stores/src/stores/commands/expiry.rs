@@ -4,19 +4,19 @@ use resp::Reply;
 
 use super::args::{Answer, Args, Error};
 use super::dispatch::shown;
-use crate::stores::partition::keyspace::Entry;
+use crate::stores::partition::keyspace::KeyspaceEntry;
 use crate::stores::partition::tx::Tx;
 
 /// How a command says a time.
 #[derive(Clone, Copy)]
-pub(super) struct Clock {
+pub(super) struct ExpiryFormat {
     /// Milliseconds of its unit.
     unit_ms: i64,
     /// Whether it counts from now, and not from 1970.
     is_relative: bool,
 }
 
-impl Clock {
+impl ExpiryFormat {
     /// The clock of a command or an option, by its name.
     pub(super) fn of(name: &str) -> Self {
         let is_relative = !name.ends_with("at") && !name.ends_with("time");
@@ -35,7 +35,7 @@ impl Clock {
 
 pub(super) fn expire(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let key = args.take()?;
-    let at = Clock::of(args.name).take(args, tx.now, i64::MIN)?;
+    let at = ExpiryFormat::of(args.name).take(args, tx.now, i64::MIN)?;
     let [mut nx, mut xx, mut gt, mut lt] = [false; 4];
     for word in args.rest() {
         match &*word.to_ascii_lowercase() {
@@ -67,7 +67,7 @@ pub(super) fn persist(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// Says whether the key is there.
-pub(super) fn set_expiry(tx: &mut Tx<'_>, entry: Entry<'_>, at: Option<u64>) -> bool {
+pub(super) fn set_expiry(tx: &mut Tx<'_>, entry: KeyspaceEntry<'_>, at: Option<u64>) -> bool {
     let value = entry.record.as_ref().map(|it| it.value.clone());
     value.map(|value| tx.set(entry, value, at)).is_some()
 }
@@ -75,7 +75,7 @@ pub(super) fn set_expiry(tx: &mut Tx<'_>, entry: Entry<'_>, at: Option<u64>) -> 
 pub(super) fn time_to_live(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let Some(record) = tx.entry(args.take()?).record else { return Ok(Reply::Integer(-2)) };
     let Some(at) = record.expires_at else { return Ok(Reply::Integer(-1)) };
-    let clock = Clock::of(args.name);
+    let clock = ExpiryFormat::of(args.name);
     let (time, unit) = (
         at.saturating_sub(if clock.is_relative { tx.now } else { 0 }),
         clock.unit_ms.unsigned_abs(),

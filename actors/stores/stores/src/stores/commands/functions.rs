@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use lua::{Function, Kind, Program};
+use lua::{Function, Program, SourceKind};
 use resp::Reply;
 use resp::request::{ARGUMENT_BYTES_MAX, Call, split_call};
 
@@ -33,7 +33,7 @@ struct Library<'a> {
 
 /// Treatment of the stored libraries when others are added.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Policy {
+enum LibraryRestorePolicy {
     /// All stay.
     Append,
     /// Those of the same names go.
@@ -57,7 +57,7 @@ fn field(tx: &mut Tx<'_>, name: &[u8]) -> Option<Vec<u8>> {
 
 fn parse<'a>(tx: &mut Tx<'_>, source: &'a [u8]) -> Result<Library<'a>, Error> {
     let (sha1, mut steps) = (lua::sha1_hex(source), LOAD_STEPS_MAX);
-    let program = Program::cached(Kind::Library, &sha1, || source.to_vec())?;
+    let program = Program::cached(SourceKind::Library, &sha1, || source.to_vec())?;
     let functions = lua::load_library(&program, &mut steps, tx);
     tx.spend(LOAD_STEPS_MAX - steps);
     Ok(Library { name: program.name.clone(), source, sha1, functions: functions? })
@@ -85,7 +85,7 @@ pub(super) fn call(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         words[1..].iter().map(|it| String::from_utf8_lossy(it).into_owned()).collect();
     let sha1 = texts.last().and_then(|it| it.strip_prefix(SHA1));
     let sha1 = sha1.map_or_else(|| lua::sha1_hex(&tx.load(&source)), str::to_owned);
-    let library = program(tx, Kind::Library, &sha1, &source)?;
+    let library = program(tx, SourceKind::Library, &sha1, &source)?;
     run(tx, args.name, (&library, Some(&texts[0])), inputs, Some(&texts[1..]))
 }
 
@@ -126,16 +126,24 @@ fn load(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     }
     let library = parse(tx, source)?;
     let reply = Reply::bulk(&library.name);
-    add(tx, &[library], if options.is_empty() { Policy::Append } else { Policy::Replace })?;
+    add(
+        tx,
+        &[library],
+        if options.is_empty() {
+            LibraryRestorePolicy::Append
+        } else {
+            LibraryRestorePolicy::Replace
+        },
+    )?;
     Ok(reply)
 }
 
 fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let payload = args.take()?;
     let policy = match args.option().as_deref() {
-        None | Some("append") => Policy::Append,
-        Some("replace") => Policy::Replace,
-        Some("flush") => Policy::Flush,
+        None | Some("append") => LibraryRestorePolicy::Append,
+        Some("replace") => LibraryRestorePolicy::Replace,
+        Some("flush") => LibraryRestorePolicy::Flush,
         Some(_) => {
             Err("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")?
         }
@@ -153,11 +161,17 @@ fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// Stores all libraries, or none if a name is taken.
-fn add(tx: &mut Tx<'_>, libraries: &[Library<'_>], policy: Policy) -> Result<(), Error> {
+fn add(
+    tx: &mut Tx<'_>,
+    libraries: &[Library<'_>],
+    policy: LibraryRestorePolicy,
+) -> Result<(), Error> {
     let mut fields = BTreeSet::new();
     for Library { name, .. } in libraries {
         let key = [LIBRARY, name.as_bytes()].concat();
-        if policy == Policy::Append && field(tx, &key).is_some() || !fields.insert(key) {
+        if policy == LibraryRestorePolicy::Append && field(tx, &key).is_some()
+            || !fields.insert(key)
+        {
             return Err(format!("ERR Library '{name}' already exists").into());
         }
     }
@@ -165,12 +179,14 @@ fn add(tx: &mut Tx<'_>, libraries: &[Library<'_>], policy: Policy) -> Result<(),
         |function: Vec<u8>| !libraries.iter().any(|it| is_of(&function, it.name.as_bytes()));
     for Function { name, .. } in libraries.iter().flat_map(|it| &it.functions) {
         let key = function_field(name.as_bytes());
-        if policy != Policy::Flush && field(tx, &key).is_some_and(stays) || !fields.insert(key) {
+        if policy != LibraryRestorePolicy::Flush && field(tx, &key).is_some_and(stays)
+            || !fields.insert(key)
+        {
             return Err(format!("ERR Function {name} already exists").into());
         }
     }
 
-    if policy == Policy::Flush {
+    if policy == LibraryRestorePolicy::Flush {
         flush(tx);
     }
     for Library { name, source, sha1, functions } in libraries {

@@ -8,13 +8,13 @@ use super::geo::{point_of, show_distance, show_point, take_point, take_unit};
 use super::geohash::{self, Point, Shape};
 use super::ranges;
 use super::sorted_sets::{bits_of, score_of};
-use crate::stores::partition::holes::Visible;
+use crate::stores::partition::holes::VisibleRows;
 use crate::stores::partition::ordered::NAME_AT;
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
 
 #[derive(Default)]
-struct Options<'a> {
+struct GeoSearchOptions<'a> {
     member: Option<Point>,
     point: Option<Point>,
     /// With the unit of distances, in metres.
@@ -30,7 +30,7 @@ struct Options<'a> {
     stores_distances: bool,
 }
 
-struct Place {
+struct GeoMatch {
     name: Vec<u8>,
     score: f64,
     meters: f64,
@@ -70,8 +70,9 @@ pub(super) fn search(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let Some(target) = options.target else {
         return Ok(Reply::array(places.map(|it| show(it, options.shown, unit))));
     };
-    let member =
-        |it: Place| (it.name, if options.stores_distances { it.meters / unit } else { it.score });
+    let member = |it: GeoMatch| {
+        (it.name, if options.stores_distances { it.meters / unit } else { it.score })
+    };
     Ok(ranges::store(tx, target, places.map(member)))
 }
 
@@ -81,24 +82,29 @@ fn find(
     shape: Shape,
     centre: Point,
     enough: usize,
-) -> Vec<Place> {
+) -> Vec<GeoMatch> {
     let mut places = Vec::new();
     for [low, end] in shape.cover(centre) {
-        let mut rows =
-            Visible::new(tx, set, set.scores(bits_of(low), bits_of(end) - 1), Order::Up, enough);
+        let mut rows = VisibleRows::new(
+            tx,
+            set,
+            set.scores(bits_of(low), bits_of(end) - 1),
+            Order::Up,
+            enough,
+        );
         while places.len() < enough
             && let Some(row) = rows.next(tx)
         {
             let score = score_of(row.1.number);
             if let Some(meters) = shape.measure(centre, geohash::decode(score)) {
-                places.push(Place { name: tx.named(row, NAME_AT).name, score, meters });
+                places.push(GeoMatch { name: tx.named(row, NAME_AT).name, score, meters });
             }
         }
     }
     places
 }
 
-fn show(place: Place, shown @ [distance, hash, point]: [bool; 3], unit: f64) -> Reply {
+fn show(place: GeoMatch, shown @ [distance, hash, point]: [bool; 3], unit: f64) -> Reply {
     if !shown.contains(&true) {
         return place.name.into();
     }
@@ -116,13 +122,13 @@ fn options<'a>(
     args: &mut Args<'a>,
     set: Option<&Collection>,
     target: Option<&'a [u8]>,
-) -> Result<Options<'a>, Error> {
+) -> Result<GeoSearchOptions<'a>, Error> {
     // In a missing key nothing is found, around whatever centre.
     let mut locate = |name| {
         let point = set.map_or(Some([0.0; 2]), |it| point_of(tx, it, name));
         point.ok_or("ERR could not decode requested zset member")
     };
-    let mut it = Options { target, ..Options::default() };
+    let mut it = GeoSearchOptions { target, ..GeoSearchOptions::default() };
     let is_search = args.name.starts_with("geosearch");
     if !is_search {
         let is_by_member = args.name.contains("member");

@@ -6,7 +6,7 @@ use resp::Reply;
 use super::args::{Answer, Args, Error, size};
 use super::dispatch::shown;
 use super::stream_info::{entries_up_to, exact_entries_read};
-use super::streams::{self, Reading, parse_bound, parse_id, parse_ids, show_id};
+use super::streams::{self, StreamReadOptions, parse_bound, parse_id, parse_ids, show_id};
 use crate::stores::api::{Binary, TOPIC_BYTES_MAX};
 use crate::stores::partition::rows::{
     Collection, Consumer, Consumers, Delivery, Group, Groups, Pending, Position, Raw, Type,
@@ -151,7 +151,7 @@ impl OpenGroup {
     fn deliver(
         &mut self,
         tx: &mut Tx<'_>,
-        reading: &Reading<'_>,
+        reading: &StreamReadOptions<'_>,
         consumer: &[u8],
     ) -> Option<Reply> {
         let new = streams::entries_after(tx, &self.stream, self.it.last_delivered, reading.count);
@@ -203,7 +203,7 @@ impl OpenGroup {
 /// The result of `XREADGROUP` for each key.
 pub(super) fn read(
     tx: &mut Tx<'_>,
-    reading: &Reading<'_>,
+    reading: &StreamReadOptions<'_>,
     keys: &[&[u8]],
     ids: &[&[u8]],
 ) -> Result<Vec<(Reply, Reply)>, Error> {

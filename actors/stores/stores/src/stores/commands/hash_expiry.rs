@@ -4,7 +4,7 @@ use resp::Reply;
 use resp::number::parse_integer;
 
 use super::args::{Answer, Args, Error};
-use super::expiry::Clock;
+use super::expiry::ExpiryFormat;
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
 
@@ -81,7 +81,8 @@ fn take_time(args: &mut Args<'_>, now: u64) -> Result<u64, Error> {
     if args.peek().next().and_then(parse_integer).is_some_and(i64::is_negative) {
         return Err("ERR invalid expire time, must be >= 0".into());
     }
-    let at = Some(Clock::of(&args.name[1..]).take(args, now, 0)?).filter(|it| *it <= TIME_MS_MAX);
+    let at =
+        Some(ExpiryFormat::of(&args.name[1..]).take(args, now, 0)?).filter(|it| *it <= TIME_MS_MAX);
     Ok(at.ok_or_else(|| format!("ERR invalid expire time in '{}' command", args.name))?)
 }
 

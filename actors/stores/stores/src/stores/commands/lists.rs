@@ -5,7 +5,7 @@ use resp::Reply;
 
 use super::args::{Answer, Args, Error, NO_KEY, SYNTAX, size, span};
 use super::positions;
-use crate::stores::partition::keyspace::Open;
+use crate::stores::partition::keyspace::OpenCollection;
 use crate::stores::partition::ordered::Row;
 use crate::stores::partition::rows::{Collection, Element, Elements, Type};
 use crate::stores::partition::tx::Tx;
@@ -28,7 +28,7 @@ pub(super) fn first_of<'k>(
     tx: &mut Tx<'_>,
     keys: &[&'k [u8]],
     kind: Type,
-) -> Result<Option<(&'k [u8], Open<'k>)>, Error> {
+) -> Result<Option<(&'k [u8], OpenCollection<'k>)>, Error> {
     for key in keys {
         match tx.open(key, kind) {
             Ok(Some(open)) => return Ok(Some((key, open))),
@@ -49,7 +49,7 @@ pub(super) fn push(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(tx.save(list).into())
 }
 
-fn pop_from(tx: &mut Tx<'_>, mut list: Open<'_>, end: Order, count: usize) -> Vec<Row> {
+fn pop_from(tx: &mut Tx<'_>, mut list: OpenCollection<'_>, end: Order, count: usize) -> Vec<Row> {
     let popped = tx.pop_rows(&mut list.it, end, count as u64);
     if count > 0 {
         tx.save(list);

@@ -4,7 +4,7 @@
 use entity::transaction::Order;
 
 use crate::stores::api::Blob;
-use crate::stores::partition::holes::Visible;
+use crate::stores::partition::holes::VisibleRows;
 use crate::stores::partition::ordered::{GAP, Ordered, Row};
 use crate::stores::partition::rows::{Collection, Element, Position};
 use crate::stores::partition::tx::Tx;
@@ -44,8 +44,8 @@ fn put(tx: &mut Tx<'_>, list: &mut Ordered, at: u128, value: Blob) {
 }
 
 /// Reads a list from one end.
-pub(super) fn cursor(tx: &mut Tx<'_>, list: &Collection, end: Order) -> Visible {
-    Visible::new(tx, list, list.bounds(), end, 4)
+pub(super) fn cursor(tx: &mut Tx<'_>, list: &Collection, end: Order) -> VisibleRows {
+    VisibleRows::new(tx, list, list.bounds(), end, 4)
 }
 
 /// So many items from an index on, from left to right. They have to be there.
@@ -58,7 +58,7 @@ pub(super) fn items(tx: &mut Tx<'_>, list: &Collection, start: u64, count: u64) 
 pub(super) fn insert(tx: &mut Tx<'_>, list: &mut Ordered, before: Position, value: Blob) {
     list.it.is_sparse = true;
     let behind = list.it.items(Position(before.0 + 1), list.it.high);
-    let mut following = Visible::new(tx, &list.it, behind, Order::Up, 1);
+    let mut following = VisibleRows::new(tx, &list.it, behind, Order::Up, 1);
     let (mut values, mut least) = (vec![value], 1);
     let gap = loop {
         let Some(row) = following.next(tx) else { break GAP };

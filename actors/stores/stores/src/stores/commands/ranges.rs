@@ -17,7 +17,7 @@ use crate::stores::partition::tx::Tx;
 
 /// Kind of the bounds of a range.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum By {
+enum RangeBy {
     Rank,
     Score,
     Name,
@@ -40,7 +40,7 @@ enum Selection {
 
 const ALL: Window = (0, u64::MAX);
 
-impl By {
+impl RangeBy {
     fn of(command: &str) -> Self {
         if command.contains("lex") {
             Self::Name
@@ -130,28 +130,28 @@ pub(super) fn range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let target = (args.name == "zrangestore").then(|| args.take()).transpose()?;
     let (key, mut low, mut high) = (args.take()?, args.take()?, args.take()?);
     let is_general = matches!(args.name, "zrange" | "zrangestore");
-    let (mut by, mut is_reversed) = (By::of(args.name), args.name.starts_with("zrev"));
+    let (mut by, mut is_reversed) = (RangeBy::of(args.name), args.name.starts_with("zrev"));
     let (mut limit, mut with_scores) = (None, false);
     while let Some(option) = args.option() {
         match &*option {
             "withscores" if target.is_none() => with_scores = true,
             "limit" => limit = Some((args.integer()?, args.integer()?)),
             "rev" if is_general && !is_reversed => is_reversed = true,
-            "byscore" if is_general && by == By::Rank => by = By::Score,
-            "bylex" if is_general && by == By::Rank => by = By::Name,
+            "byscore" if is_general && by == RangeBy::Rank => by = RangeBy::Score,
+            "bylex" if is_general && by == RangeBy::Rank => by = RangeBy::Name,
             _ => return Err(SYNTAX.into()),
         }
     }
-    if limit.is_some_and(|it| it.1 != -1) && by == By::Rank {
+    if limit.is_some_and(|it| it.1 != -1) && by == RangeBy::Rank {
         return Err(
             "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX"
                 .into(),
         );
     }
-    if with_scores && by == By::Name {
+    if with_scores && by == RangeBy::Name {
         return Err("ERR syntax error, WITHSCORES not supported in combination with BYLEX".into());
     }
-    if is_reversed && by != By::Rank {
+    if is_reversed && by != RangeBy::Rank {
         (low, high) = (high, low);
     }
     let (range, order) = (by.parse(low, high)?, if is_reversed { Order::Down } else { Order::Up });
@@ -185,7 +185,7 @@ pub(super) fn store(
 
 /// `ZCOUNT` and `ZLEXCOUNT`.
 pub(super) fn count(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let (key, range) = (args.take()?, By::of(args.name).parse(args.take()?, args.take()?)?);
+    let (key, range) = (args.take()?, RangeBy::of(args.name).parse(args.take()?, args.take()?)?);
     let Some(set) = tx.collection(key, Type::SortedSet)? else { return Ok(Reply::Integer(0)) };
     Ok(match range.select(tx, &set, Order::Up) {
         Selection::Ranks((_, count)) => count.into(),
@@ -195,7 +195,7 @@ pub(super) fn count(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 pub(super) fn remove(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let (key, range) = (args.take()?, By::of(args.name).parse(args.take()?, args.take()?)?);
+    let (key, range) = (args.take()?, RangeBy::of(args.name).parse(args.take()?, args.take()?)?);
     let Some(mut set) = tx.open(key, Type::SortedSet)? else { return Ok(Reply::Integer(0)) };
     let count = set.it.count;
     match range.select(tx, &set.it, Order::Up) {

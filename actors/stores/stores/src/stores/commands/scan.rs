@@ -16,7 +16,7 @@ const HASH_BITS: usize = 8 * HASH_BYTES;
 /// Most rows for one call. `COUNT` is a hint.
 const COUNT_MAX: usize = 2_000;
 
-struct Options<'a> {
+struct KeyScanOptions<'a> {
     cursor: u64,
     pattern: &'a [u8],
     count: usize,
@@ -33,9 +33,10 @@ fn parse_cursor(word: &[u8]) -> Option<u64> {
     str::from_utf8(word).ok()?.parse().ok()
 }
 
-fn options<'a>(args: &mut Args<'a>) -> Result<Options<'a>, Error> {
+fn options<'a>(args: &mut Args<'a>) -> Result<KeyScanOptions<'a>, Error> {
     let cursor = parse_cursor(args.take()?).ok_or("ERR invalid cursor")?;
-    let mut options = Options { cursor, pattern: b"*", count: 10, kind: None, has_values: true };
+    let mut options =
+        KeyScanOptions { cursor, pattern: b"*", count: 10, kind: None, has_values: true };
     while let Some(option) = args.option() {
         match &*option {
             "match" => options.pattern = args.take()?,
@@ -57,7 +58,7 @@ fn page(next: u64, found: Vec<Reply>) -> Reply {
 }
 
 pub(super) fn scan(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let Options { cursor, pattern, count, kind, .. } = options(args)?;
+    let KeyScanOptions { cursor, pattern, count, kind, .. } = options(args)?;
     let (next, rows) = tx.scan_hashed::<Hashes>(tx.space(), cursor, count);
     tx.view().prefetch::<Keys>(rows.iter().map(|it| indexed_key(&it.0)));
     let mut found = Vec::new();
@@ -74,7 +75,7 @@ pub(super) fn scan(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 
 pub(super) fn scan_members(tx: &mut Tx<'_>, args: &mut Args<'_>, kind: Type) -> Answer {
     let key = args.take()?;
-    let Options { cursor, pattern, count, has_values, .. } = options(args)?;
+    let KeyScanOptions { cursor, pattern, count, has_values, .. } = options(args)?;
     let Some(collection) = tx.collection(key, kind)? else { return Ok(page(0, Vec::new())) };
     let (next, members) = tx.scan_members(&collection, cursor, count);
     let mut found = Vec::new();

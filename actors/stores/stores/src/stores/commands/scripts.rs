@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use lua::{Host, Kind, Program, Run, Stop};
+use lua::{Host, Program, Run, SourceKind, Stop};
 use resp::{Protocol, Reply};
 
 use super::args::{Answer, Args, Error};
@@ -11,7 +11,7 @@ use super::keys::flush_mode;
 use super::table::find;
 use crate::stores::api::Blob;
 use crate::stores::partition::rows::{Chunks, Collection, Raw, Type};
-use crate::stores::partition::tx::{Interrupt, ROW_BYTES, Session, Tx};
+use crate::stores::partition::tx::{CallSession, Interrupt, ROW_BYTES, Tx};
 
 /// Most scripts of a partition. A random one makes room for a new one, and its users get `NOSCRIPT`.
 const SCRIPTS_MAX: u64 = 10_000;
@@ -56,7 +56,7 @@ fn scripts(tx: &Tx<'_>) -> Collection {
 /// turn, so its outcome does not depend on what its thread has run before.
 pub(super) fn program(
     tx: &Tx<'_>,
-    kind: Kind,
+    kind: SourceKind,
     sha1: &str,
     source: &Blob,
 ) -> Result<Rc<Program>, String> {
@@ -72,7 +72,7 @@ pub(super) fn program(
 fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<Rc<Program>, Error> {
     tx.spend_bytes(source.len());
     let (sha1, mut scripts) = (lua::sha1_hex(source), scripts(tx));
-    let script = Program::cached(Kind::Script, &sha1, || source.to_vec())?;
+    let script = Program::cached(SourceKind::Script, &sha1, || source.to_vec())?;
     if tx.check_writable().is_err() || tx.member(&scripts, sha1.as_bytes()).is_some() {
         return Ok(script);
     }
@@ -108,7 +108,7 @@ pub(super) fn eval(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         let sha1 = String::from_utf8_lossy(word).to_ascii_lowercase();
         let script = tx.member(&scripts(tx), sha1.as_bytes());
         let script = script.ok_or("NOSCRIPT No matching script. Please use EVAL.")?;
-        program(tx, Kind::Script, &sha1, &script.value)?
+        program(tx, SourceKind::Script, &sha1, &script.value)?
     } else {
         load(tx, word)?
     };
@@ -137,7 +137,7 @@ pub(super) fn run(
 
     let outer = tx.session;
     let write_error = outer.write_error.or((is_read_only || has("no-writes")).then_some(READ_ONLY));
-    tx.session = Session { write_error, is_script: true, is_retry: false, ..outer };
+    tx.session = CallSession { write_error, is_script: true, is_retry: false, ..outer };
     let run = Run { program, function, keys, arguments, seed: tx.random() };
     // Its calls spend from the same steps meanwhile, so it may take twice the time before that is noticed.
     let (given, mut left) = (tx.steps, tx.steps);

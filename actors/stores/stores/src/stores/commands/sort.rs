@@ -16,7 +16,7 @@ use crate::stores::slot::slot_of;
 const SORT_STEPS: u64 = 100;
 
 #[derive(Default)]
-struct Options<'a> {
+struct SortOptions<'a> {
     by: Option<&'a [u8]>,
     gets: Vec<&'a [u8]>,
     limit: Option<(i64, i64)>,
@@ -61,8 +61,8 @@ pub fn stays_in_slot(pattern: &[u8], key: &[u8]) -> bool {
     close.is_some_and(|it| it > 1) && slot_of(pattern) == slot_of(key)
 }
 
-fn options<'a>(args: &mut Args<'a>) -> Result<Options<'a>, Error> {
-    let mut options = Options::default();
+fn options<'a>(args: &mut Args<'a>) -> Result<SortOptions<'a>, Error> {
+    let mut options = SortOptions::default();
     while let Some(option) = args.option() {
         match &*option {
             "by" => options.by = Some(args.take()?),
@@ -102,7 +102,7 @@ fn elements(tx: &mut Tx<'_>, key: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
 fn sorted(
     tx: &mut Tx<'_>,
     elements: Vec<Vec<u8>>,
-    options: &Options<'_>,
+    options: &SortOptions<'_>,
 ) -> Result<Vec<Vec<u8>>, Error> {
     let mut weighed = Vec::new();
     for element in elements {

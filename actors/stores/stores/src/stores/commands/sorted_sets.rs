@@ -8,7 +8,7 @@ use super::args::{Answer, Args, Error, NOT_FLOAT, SYNTAX};
 use super::hashes::{look_up, random, show_members};
 use super::lists::first_of;
 use crate::stores::api::Blob;
-use crate::stores::partition::keyspace::Open;
+use crate::stores::partition::keyspace::OpenCollection;
 use crate::stores::partition::members::Member;
 use crate::stores::partition::ordered::{NAME_AT, Ordered};
 use crate::stores::partition::rows::{Collection, Element, Type};
@@ -170,7 +170,7 @@ pub(super) fn random_member(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     random(tx, args, Type::SortedSet, Some(("withscores", show_score)))
 }
 
-fn pop_from(tx: &mut Tx<'_>, mut set: Open<'_>, end: Order, count: usize) -> Vec<Member> {
+fn pop_from(tx: &mut Tx<'_>, mut set: OpenCollection<'_>, end: Order, count: usize) -> Vec<Member> {
     let popped = tx.pop_rows(&mut set.it, end, count as u64);
     if count > 0 {
         tx.save(set);

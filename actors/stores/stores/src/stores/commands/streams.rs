@@ -301,7 +301,7 @@ pub(super) fn set_id(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 
 /// The options of `XREAD` and `XREADGROUP`.
 #[derive(Default)]
-pub(super) struct Reading<'a> {
+pub(super) struct StreamReadOptions<'a> {
     pub(super) count: usize,
     timeout_ms: Option<u64>,
     /// The group and the consumer.
@@ -309,9 +309,11 @@ pub(super) struct Reading<'a> {
     pub(super) is_unacknowledged: bool,
 }
 
-fn read_options<'a>(args: &mut Args<'a>) -> Result<Reading<'a>, Error> {
-    let (mut reading, is_group) =
-        (Reading { count: usize::MAX, ..Reading::default() }, args.name == "xreadgroup");
+fn read_options<'a>(args: &mut Args<'a>) -> Result<StreamReadOptions<'a>, Error> {
+    let (mut reading, is_group) = (
+        StreamReadOptions { count: usize::MAX, ..StreamReadOptions::default() },
+        args.name == "xreadgroup",
+    );
     loop {
         match &*args.option().ok_or(SYNTAX)? {
             "count" => {

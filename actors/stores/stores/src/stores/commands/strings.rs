@@ -7,9 +7,9 @@ use resp::number::{parse_double, parse_integer, trim_zeros};
 use resp::request::ARGUMENT_BYTES_MAX;
 
 use super::args::{Answer, Args, Error, NOT_FLOAT, NOT_INTEGER, SYNTAX, size, span};
-use super::expiry::{Clock, set_expiry};
+use super::expiry::{ExpiryFormat, set_expiry};
 use crate::stores::api::Blob;
-use crate::stores::partition::keyspace::{Entry, WRONG_TYPE};
+use crate::stores::partition::keyspace::{KeyspaceEntry, WRONG_TYPE};
 use crate::stores::partition::rows::Value;
 use crate::stores::partition::tx::Tx;
 
@@ -18,7 +18,7 @@ const DECIMALS: usize = 17;
 
 /// The options of `SET` and `GETEX`.
 #[derive(Default)]
-struct Options {
+struct SetStringOptions {
     /// Whether the key has to be there, or not.
     must_exist: Option<bool>,
     gets: bool,
@@ -28,7 +28,7 @@ struct Options {
 
 /// A string whose parts are being read or changed; an empty one if its key is not there. Changes end with [`OpenString::save`].
 pub(super) struct OpenString<'k> {
-    entry: Entry<'k>,
+    entry: KeyspaceEntry<'k>,
     pub(super) it: Value,
 }
 
@@ -55,25 +55,30 @@ impl<'k> OpenString<'k> {
     }
 }
 
-pub(super) fn read(tx: &mut Tx<'_>, entry: &Entry<'_>) -> Result<Option<Vec<u8>>, Error> {
+pub(super) fn read(tx: &mut Tx<'_>, entry: &KeyspaceEntry<'_>) -> Result<Option<Vec<u8>>, Error> {
     Ok(entry.record.as_ref().map(|it| tx.string(&it.value).ok_or(WRONG_TYPE)).transpose()?)
 }
 
 /// A string as the whole reply of a call.
-fn show(tx: &mut Tx<'_>, entry: &Entry<'_>) -> Answer {
+fn show(tx: &mut Tx<'_>, entry: &KeyspaceEntry<'_>) -> Answer {
     match entry.record.as_ref().map(|it| &it.value) {
         Some(Value::String(blob)) => Ok(tx.pass_on(blob)),
         Some(Value::Collection(_)) | None => read(tx, entry).map(Reply::from),
     }
 }
 
-pub(super) fn write(tx: &mut Tx<'_>, entry: Entry<'_>, bytes: &[u8], expires_at: Option<u64>) {
+pub(super) fn write(
+    tx: &mut Tx<'_>,
+    entry: KeyspaceEntry<'_>,
+    bytes: &[u8],
+    expires_at: Option<u64>,
+) {
     let value = Value::String(tx.store(bytes));
     tx.set(entry, value, expires_at);
 }
 
 /// Changes a string, and keeps its expiry.
-fn update(tx: &mut Tx<'_>, entry: Entry<'_>, bytes: &[u8]) {
+fn update(tx: &mut Tx<'_>, entry: KeyspaceEntry<'_>, bytes: &[u8]) {
     let expires_at = entry.expires_at();
     write(tx, entry, bytes, expires_at);
 }
@@ -87,8 +92,8 @@ pub(super) fn check_length(bytes: usize) -> Result<(), Error> {
     Ok(())
 }
 
-fn options(args: &mut Args<'_>, now: u64) -> Result<Options, Error> {
-    let (mut options, is_set) = (Options::default(), args.name == "set");
+fn options(args: &mut Args<'_>, now: u64) -> Result<SetStringOptions, Error> {
+    let (mut options, is_set) = (SetStringOptions::default(), args.name == "set");
     while let Some(option) = args.option() {
         let is_new = options.expiry.as_ref().is_none_or(|it| it.0 == option);
         match (&*option, is_set) {
@@ -100,7 +105,7 @@ fn options(args: &mut Args<'_>, now: u64) -> Result<Options, Error> {
                 options.expiry = Some((option, None));
             }
             ("ex" | "px" | "exat" | "pxat", _) if is_new => {
-                let at = Clock::of(&option).take(args, now, 1)?;
+                let at = ExpiryFormat::of(&option).take(args, now, 1)?;
                 options.expiry = Some((option, Some(at)));
             }
             _ => return Err(SYNTAX.into()),
@@ -143,8 +148,8 @@ pub(super) fn get_and_delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 pub(super) fn set(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (key, value) = (args.take()?, args.take()?);
     let options = match args.name {
-        "setnx" => Options { must_exist: Some(false), ..Options::default() },
-        "getset" => Options { gets: true, ..Options::default() },
+        "setnx" => SetStringOptions { must_exist: Some(false), ..SetStringOptions::default() },
+        "getset" => SetStringOptions { gets: true, ..SetStringOptions::default() },
         _ => options(args, tx.now)?,
     };
     let entry = tx.entry(key);
@@ -163,7 +168,7 @@ pub(super) fn set(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 
 pub(super) fn set_expiring(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let key = args.take()?;
-    let (at, value) = (Clock::of(args.name).take(args, tx.now, 1)?, args.take()?);
+    let (at, value) = (ExpiryFormat::of(args.name).take(args, tx.now, 1)?, args.take()?);
     let entry = tx.entry(key);
     write(tx, entry, value, Some(at));
     Ok(Reply::ok())

@@ -19,10 +19,10 @@ const BRANCHES_MAX: usize = 32;
 /// Id of the root.
 const ROOT: u64 = 0;
 
-/// A tree, with the nodes that have been read. Changes end with [`Counts::save`].
-pub(super) struct Counts {
+/// A tree, with the nodes that have been read. Changes end with [`CountedTree::save`].
+pub(super) struct CountedTree {
     of: Collection,
-    nodes: BTreeMap<u64, Node>,
+    nodes: BTreeMap<u64, CountedNode>,
     /// The last id of a node. The root's row has it.
     last_id: u64,
     is_changed: bool,
@@ -30,7 +30,7 @@ pub(super) struct Counts {
 
 /// Key or rank by which a span is looked up.
 #[derive(Clone, Copy)]
-pub(super) enum Target<'a> {
+pub(super) enum SpanLookup<'a> {
     /// The key of a row, without its collection and part.
     Key(&'a [u8]),
     Rank(u64),
@@ -50,7 +50,7 @@ pub(super) struct Span {
     pub(super) count: u64,
 }
 
-struct Node {
+struct CountedNode {
     stored: Option<Element>,
     branches: Vec<Branch>,
 }
@@ -66,7 +66,7 @@ pub struct Branch {
     pub child: Option<u64>,
 }
 
-impl Counts {
+impl CountedTree {
     pub(super) fn open(tx: &mut Tx<'_>, of: &Collection) -> Self {
         let may_be_stored = of.count > SPAN_ROWS && of.is_counted();
         let stored = may_be_stored.then(|| tx.get::<Elements>(&node_key(of, ROOT))).flatten();
@@ -76,21 +76,21 @@ impl Counts {
         let last_id = stored.as_ref().map_or(ROOT, |it| it.number);
         Self {
             of: *of,
-            nodes: [(ROOT, Node { stored, branches })].into(),
+            nodes: [(ROOT, CountedNode { stored, branches })].into(),
             last_id,
             is_changed: false,
         }
     }
 
-    pub(super) fn find(&mut self, tx: &mut Tx<'_>, target: Target<'_>) -> Span {
+    pub(super) fn find(&mut self, tx: &mut Tx<'_>, target: SpanLookup<'_>) -> Span {
         let (mut span, mut next) = (Span::default(), Some(ROOT));
         while let Some(id) = next {
             let (branches, mut at) = (self.branches(tx, id), 0);
             while let Some(following) = branches.get(at + 1) {
                 let end = span.start + branches[at].count;
                 if match target {
-                    Target::Key(key) => key < &following.from[..],
-                    Target::Rank(rank) => rank < end,
+                    SpanLookup::Key(key) => key < &following.from[..],
+                    SpanLookup::Rank(rank) => rank < end,
                 } {
                     span.to = Some(following.from.clone());
                     break;
@@ -138,7 +138,7 @@ impl Counts {
     /// Stops counting so many rows from a rank on.
     pub(super) fn subtract_ranks(&mut self, tx: &mut Tx<'_>, start: u64, mut count: u64) {
         while count > 0 {
-            let span = self.find(tx, Target::Rank(start));
+            let span = self.find(tx, SpanLookup::Rank(start));
             let rows = count.min(span.start + span.count - start);
             self.subtract(tx, &span, rows);
             count -= rows;
@@ -148,7 +148,7 @@ impl Counts {
     /// Begins a new span at a key, before which there are `rank` rows.
     pub(super) fn split(&mut self, tx: &mut Tx<'_>, from: Vec<u8>, rank: u64) {
         self.is_changed = true;
-        let span = self.find(tx, Target::Rank(rank));
+        let span = self.find(tx, SpanLookup::Rank(rank));
         let mut new = Branch { from, count: span.start + span.count - rank, child: None };
         for &(id, at) in span.path.iter().rev() {
             let branches = self.branches(tx, id);
@@ -174,7 +174,7 @@ impl Counts {
         if root.len() > 1 && count <= SPAN_ROWS {
             self.subtract_ranks(tx, 0, count);
         }
-        for (id, Node { stored, branches }) in self.nodes {
+        for (id, CountedNode { stored, branches }) in self.nodes {
             let new = (branches.len() > usize::from(id == ROOT)).then(|| Element {
                 value: Blob::inline(encode(&branches)),
                 number: if id == ROOT { self.last_id } else { 0 },
@@ -189,7 +189,7 @@ impl Counts {
     fn branches(&mut self, tx: &mut Tx<'_>, id: u64) -> &mut Vec<Branch> {
         let node = self.nodes.entry(id).or_insert_with(|| {
             let row = tx.get::<Elements>(&node_key(&self.of, id)).expect("its parent names it");
-            Node { branches: decode(&row.value.inline.0), stored: Some(row) }
+            CountedNode { branches: decode(&row.value.inline.0), stored: Some(row) }
         });
         &mut node.branches
     }
@@ -198,7 +198,7 @@ impl Counts {
     fn add_node(&mut self, mut branches: Vec<Branch>) -> Branch {
         self.last_id += 1;
         let (from, count) = (std::mem::take(&mut branches[0].from), total(&branches));
-        self.nodes.insert(self.last_id, Node { stored: None, branches });
+        self.nodes.insert(self.last_id, CountedNode { stored: None, branches });
         Branch { from, count, child: Some(self.last_id) }
     }
 }

@@ -14,14 +14,14 @@ use crate::stores::api::Blob;
 const MAY_HAVE_HOLES: u128 = 1 << 127;
 
 /// Reads the visible rows of a range of a list or sorted set.
-pub(crate) struct Visible {
+pub(crate) struct VisibleRows {
     cursor: Cursor<Elements>,
     order: Order,
     /// The range, while there are holes in it.
     checked: Option<(Raw, Raw)>,
 }
 
-impl Visible {
+impl VisibleRows {
     /// Its reader expects to want so many rows.
     pub(crate) fn new(
         tx: &mut Tx<'_>,

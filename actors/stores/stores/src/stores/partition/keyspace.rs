@@ -3,7 +3,7 @@
 use entity::transaction::Order;
 
 use super::head::Database;
-use super::notifications::Effect;
+use super::notifications::KeyEffect;
 use super::rows::{
     Collection, Consumers, Creations, Deadlines, Elements, Groups, HASH_BYTES, Hashes, ID_BYTES,
     Keys, Locks, NAME_BYTES_MAX, Pending, Raw, Record, Type, Value, hash, short,
@@ -22,19 +22,19 @@ pub(crate) const WRONG_TYPE: &str =
     "WRONGTYPE Operation against a key holding the wrong kind of value";
 
 /// A key of the selected database, as it was looked up. It has to be written before the same key is looked up again.
-pub(crate) struct Entry<'k> {
+pub(crate) struct KeyspaceEntry<'k> {
     name: &'k [u8],
     key: Raw,
     pub(crate) record: Option<Record>,
 }
 
 /// A collection that is being read or changed. Changes end with [`Tx::save`].
-pub(crate) struct Open<'k> {
-    entry: Entry<'k>,
+pub(crate) struct OpenCollection<'k> {
+    entry: KeyspaceEntry<'k>,
     pub(crate) it: Collection,
 }
 
-impl Entry<'_> {
+impl KeyspaceEntry<'_> {
     pub(crate) fn expires_at(&self) -> Option<u64> {
         self.record.as_ref()?.expires_at
     }
@@ -75,16 +75,16 @@ impl Tx<'_> {
 
     /// Looks a key up. One that has expired is removed, for which a query is repeated as a command: the time of a query is
     /// not recorded, so the key would come back under a leader with a slower clock.
-    pub(crate) fn entry<'k>(&mut self, name: &'k [u8]) -> Entry<'k> {
+    pub(crate) fn entry<'k>(&mut self, name: &'k [u8]) -> KeyspaceEntry<'k> {
         let entry = self.look_up(name);
         if entry.record.is_none() {
-            self.record(self.session.database, name, Effect::Missed);
+            self.record(self.session.database, name, KeyEffect::Missed);
         }
         entry
     }
 
     /// As [`Tx::entry`], but a miss is no event.
-    fn look_up<'k>(&mut self, name: &'k [u8]) -> Entry<'k> {
+    fn look_up<'k>(&mut self, name: &'k [u8]) -> KeyspaceEntry<'k> {
         let key = self.space().with(short(name));
         if self.is_locked(name) && !probe::mutant!(PreparedKeyUnlocked) {
             Interrupt::Locked.raise();
@@ -109,7 +109,7 @@ impl Tx<'_> {
                 self.cx().put::<Keys>(&key, record);
             }
         }
-        Entry { name, key, record }
+        KeyspaceEntry { name, key, record }
     }
 
     pub(crate) fn is_locked(&mut self, name: &[u8]) -> bool {
@@ -124,7 +124,12 @@ impl Tx<'_> {
     }
 
     /// Gives a key a value, and yields its new version. An expiry in the past deletes it.
-    pub(crate) fn set(&mut self, entry: Entry<'_>, value: Value, expires_at: Option<u64>) -> u64 {
+    pub(crate) fn set(
+        &mut self,
+        entry: KeyspaceEntry<'_>,
+        value: Value,
+        expires_at: Option<u64>,
+    ) -> u64 {
         let version = self.next_id();
         self.write(entry, value, expires_at, version);
         version
@@ -133,7 +138,7 @@ impl Tx<'_> {
     /// As [`Tx::set`], with a version of the caller's.
     pub(crate) fn write(
         &mut self,
-        entry: Entry<'_>,
+        entry: KeyspaceEntry<'_>,
         value: Value,
         expires_at: Option<u64>,
         version: u64,
@@ -146,7 +151,7 @@ impl Tx<'_> {
             self.delete(entry);
             return;
         }
-        let Entry { name, key, record: old } = entry;
+        let KeyspaceEntry { name, key, record: old } = entry;
         if name.len() > KEY_BYTES_MAX {
             Limit::KeyBytes.raise();
         }
@@ -176,19 +181,19 @@ impl Tx<'_> {
             self.signal_key(name, &after);
         }
         if old.is_none() {
-            self.record(self.session.database, name, Effect::Created);
+            self.record(self.session.database, name, KeyEffect::Created);
         }
         // The renewal of a lease keeps its version.
         let effect = if old.is_some_and(|it| it.version == version) {
-            Effect::Event("expire")
+            KeyEffect::Event("expire")
         } else {
-            Effect::Written { expires: expires_at.is_some() }
+            KeyEffect::Written { expires: expires_at.is_some() }
         };
         self.record(self.session.database, name, effect);
     }
 
     /// Deletes a key, and says whether it was there.
-    pub(crate) fn delete(&mut self, entry: Entry<'_>) -> bool {
+    pub(crate) fn delete(&mut self, entry: KeyspaceEntry<'_>) -> bool {
         let collection = entry.collection();
         let was_there = self.take(entry).is_some();
         collection.inspect(|it| self.drop_collection(it));
@@ -196,7 +201,7 @@ impl Tx<'_> {
     }
 
     /// Removes a key, and leaves its value to the caller.
-    pub(crate) fn take(&mut self, entry: Entry<'_>) -> Option<Record> {
+    pub(crate) fn take(&mut self, entry: KeyspaceEntry<'_>) -> Option<Record> {
         let record = entry.record?;
         self.replace_key(&entry.key, Some(&record), None);
         self.notify("del", entry.name);
@@ -293,10 +298,10 @@ impl Tx<'_> {
         &mut self,
         name: &'k [u8],
         kind: Type,
-    ) -> Result<Option<Open<'k>>, Error> {
+    ) -> Result<Option<OpenCollection<'k>>, Error> {
         let entry = self.entry(name);
         match entry.collection().filter(|it| it.kind == kind) {
-            Some(it) => Ok(Some(Open { entry, it })),
+            Some(it) => Ok(Some(OpenCollection { entry, it })),
             None if entry.record.is_none() => Ok(None),
             None => Err(WRONG_TYPE.into()),
         }
@@ -307,20 +312,20 @@ impl Tx<'_> {
         &mut self,
         name: &'k [u8],
         kind: Type,
-    ) -> Result<Open<'k>, Error> {
+    ) -> Result<OpenCollection<'k>, Error> {
         let entry = self.entry(name);
         match entry.collection().filter(|it| it.kind == kind) {
-            Some(it) => Ok(Open { entry, it }),
-            None if entry.record.is_none() => Ok(Open { entry, it: self.create(kind) }),
+            Some(it) => Ok(OpenCollection { entry, it }),
+            None if entry.record.is_none() => Ok(OpenCollection { entry, it: self.create(kind) }),
             None => Err(WRONG_TYPE.into()),
         }
     }
 
     /// A new collection that replaces whatever a key holds.
-    pub(crate) fn open_anew<'k>(&mut self, name: &'k [u8], kind: Type) -> Open<'k> {
+    pub(crate) fn open_anew<'k>(&mut self, name: &'k [u8], kind: Type) -> OpenCollection<'k> {
         let old = self.look_up(name);
         self.delete(old);
-        Open { entry: self.look_up(name), it: self.create(kind) }
+        OpenCollection { entry: self.look_up(name), it: self.create(kind) }
     }
 
     pub(crate) fn create(&mut self, kind: Type) -> Collection {
@@ -337,10 +342,10 @@ impl Tx<'_> {
     }
 
     /// Ends the changes of a collection, and yields its count. An empty one is deleted, unless it is a stream.
-    pub(crate) fn save(&mut self, Open { entry, it }: Open<'_>) -> u64 {
+    pub(crate) fn save(&mut self, OpenCollection { entry, it }: OpenCollection<'_>) -> u64 {
         let is_empty = it.count == 0 && it.kind != Type::Stream;
         if is_empty && entry.record.is_some() {
-            self.record(self.session.database, entry.name, Effect::Written { expires: false });
+            self.record(self.session.database, entry.name, KeyEffect::Written { expires: false });
         }
         if is_empty && entry.collection().is_some_and(|old| old.id == it.id) {
             self.take(entry);
@@ -354,7 +359,7 @@ impl Tx<'_> {
     }
 
     /// As [`Tx::save`], for a change whose keyspace notification is not that of its command.
-    pub(crate) fn save_as(&mut self, open: Open<'_>, event: &'static str) {
+    pub(crate) fn save_as(&mut self, open: OpenCollection<'_>, event: &'static str) {
         self.save(open);
         self.name_last_write(event);
     }

@@ -14,7 +14,7 @@ const NOTIFIED_BYTES_MAX: usize = 2_500_000;
 
 /// Effect of a call on a key.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(super) enum Effect {
+pub(super) enum KeyEffect {
     /// It was looked up in vain.
     Missed,
     /// It was not there before the write that follows.
@@ -31,7 +31,7 @@ pub(super) enum Effect {
 pub(super) struct KeyChange {
     database: u8,
     key: Vec<u8>,
-    effect: Effect,
+    effect: KeyEffect,
 }
 
 impl Tx<'_> {
@@ -41,7 +41,7 @@ impl Tx<'_> {
 
     /// Adds an event for a key of the selected database that does not follow from its writes.
     pub(crate) fn notify(&mut self, event: &'static str, key: &[u8]) {
-        self.record(self.session.database, key, Effect::Event(event));
+        self.record(self.session.database, key, KeyEffect::Event(event));
     }
 
     /// As [`Tx::notify`], for the row of a key of any space. The keys of a flushed database have no events.
@@ -49,21 +49,21 @@ impl Tx<'_> {
         let space = key.number(0, ID_BYTES);
         if let Some((database, _)) = (0..).zip(&self.head.databases).find(|it| it.1.space == space)
         {
-            self.record(database, record.name(key), Effect::Lapsed(event));
+            self.record(database, record.name(key), KeyEffect::Lapsed(event));
         }
     }
 
     /// Names the event of the last write, which would otherwise follow from the call.
     pub(super) fn name_last_write(&mut self, event: &'static str) {
         let mut effects = self.outgoing.changes.iter_mut().map(|it| &mut it.effect);
-        if let Some(effect) = effects.rfind(|it| matches!(it, Effect::Written { .. })) {
-            *effect = Effect::Event(event);
+        if let Some(effect) = effects.rfind(|it| matches!(it, KeyEffect::Written { .. })) {
+            *effect = KeyEffect::Event(event);
         }
     }
 
-    pub(super) fn record(&mut self, database: u8, key: &[u8], effect: Effect) {
+    pub(super) fn record(&mut self, database: u8, key: &[u8], effect: KeyEffect) {
         if self.is_observed()
-            && (effect != Effect::Missed || self.head.observers.setting.classes.has('m'))
+            && (effect != KeyEffect::Missed || self.head.observers.setting.classes.has('m'))
         {
             self.published_bytes += key.len() + CHANGE_BYTES;
             self.outgoing.changes.push(KeyChange { database, key: key.to_vec(), effect });
@@ -78,22 +78,22 @@ impl Tx<'_> {
         let (changes, mut events) = (std::mem::take(&mut self.outgoing.changes), Vec::new());
         for change in &changes {
             let names = match change.effect {
-                Effect::Missed => {
+                KeyEffect::Missed => {
                     if self.reads_key(command, words, &change.key) {
                         self.publish_event("keymiss", change);
                     }
                     continue;
                 }
-                Effect::Lapsed(name) => {
+                KeyEffect::Lapsed(name) => {
                     self.publish_event(name, change);
                     self.invalidate(&change.key, 0);
                     continue;
                 }
-                Effect::Created => vec!["new"],
-                Effect::Written { expires } => written(command, words, &change.key, expires),
-                Effect::Event("del") if command.starts_with("rename") => vec!["rename_from"],
-                Effect::Event("del") if command == "move" => vec!["move_from"],
-                Effect::Event(name) => vec![name],
+                KeyEffect::Created => vec!["new"],
+                KeyEffect::Written { expires } => written(command, words, &change.key, expires),
+                KeyEffect::Event("del") if command.starts_with("rename") => vec!["rename_from"],
+                KeyEffect::Event("del") if command == "move" => vec!["move_from"],
+                KeyEffect::Event(name) => vec![name],
             };
             events.extend(names.into_iter().map(|it| (it, change)));
             self.invalidate(&change.key, self.session.client);
@@ -197,7 +197,7 @@ fn arrange(command: &str, events: &mut Vec<(&'static str, &KeyChange)>) {
         // These create their target anew, also if it was there.
         "copy" | "move" | "rename" | "renamenx" | "restore" | "restore-asking" => {
             if let Some(&(_, target)) =
-                events.last().filter(|it| matches!(it.1.effect, Effect::Written { .. }))
+                events.last().filter(|it| matches!(it.1.effect, KeyEffect::Written { .. }))
             {
                 events.retain(|it| !matches!(it.0, "del" | "new"));
                 events.insert(0, ("new", target));

@@ -5,8 +5,8 @@
 
 use entity::transaction::Order;
 
-use super::counts::{Counts, SPAN_ROWS, Span, Target};
-use super::holes::Visible;
+use super::counts::{CountedTree, SPAN_ROWS, Span, SpanLookup};
+use super::holes::VisibleRows;
 use super::members::Member;
 use super::rows::{Collection, Element, Elements, ID_BYTES, Part, Position, Raw, Type, short};
 use super::tx::Tx;
@@ -41,7 +41,7 @@ pub(crate) type Window = (u64, u64);
 /// A list or sorted set with its tree.
 pub(crate) struct Ordered {
     pub(crate) it: Collection,
-    counts: Counts,
+    counts: CountedTree,
 }
 
 impl Collection {
@@ -119,7 +119,7 @@ impl Tx<'_> {
         let mut ordered = Ordered::open(self, of);
         // The ends of the collection have their ranks without a descent.
         let inner = if range.0 <= first { &range.1 } else { &range.0 };
-        let span = of.range_of(&ordered.counts.find(self, Target::Key(&inner.0[KEY_AT..])));
+        let span = of.range_of(&ordered.counts.find(self, SpanLookup::Key(&inner.0[KEY_AT..])));
         if span.0 <= first.max(range.0.clone()) && end.min(range.1.clone()) <= span.1 {
             let count =
                 self.visible(of, range.clone(), Order::Up, SCAN_ROWS_MAX + 1).count() as u64;
@@ -148,7 +148,7 @@ impl Tx<'_> {
                 }
                 Order::Down => ordered.rank(self, &to).saturating_sub(skip).checked_sub(1),
             };
-            let found = rank.map(|it| (it, ordered.short_span(self, Target::Rank(it))));
+            let found = rank.map(|it| (it, ordered.short_span(self, SpanLookup::Rank(it))));
             ordered.counts.save(self);
             let Some((rank, span)) = found else { return Vec::new() };
             match order {
@@ -280,14 +280,14 @@ impl Tx<'_> {
         order: Order,
         limit: u64,
     ) -> impl Iterator<Item = Row> {
-        let mut rows = Visible::new(self, of, range, order, size(limit));
+        let mut rows = VisibleRows::new(self, of, range, order, size(limit));
         std::iter::from_fn(move || rows.next(self)).take(size(limit))
     }
 }
 
 impl Ordered {
     fn open(tx: &mut Tx<'_>, of: &Collection) -> Self {
-        Self { it: *of, counts: Counts::open(tx, of) }
+        Self { it: *of, counts: CountedTree::open(tx, of) }
     }
 
     /// Adds an item, or a member that is not there.
@@ -301,7 +301,7 @@ impl Ordered {
         (of.low, of.high) =
             if of.count == 0 { (at, at) } else { (of.low.min(at), of.high.max(at)) };
         of.count += 1;
-        let mut span = self.counts.find(tx, Target::Key(&key.0[KEY_AT..]));
+        let mut span = self.counts.find(tx, SpanLookup::Key(&key.0[KEY_AT..]));
         self.counts.increment(tx, &mut span);
         if span.count > SCAN_ROWS_MAX && of.is_counted() {
             self.split(tx, &span, Order::Up, 1);
@@ -312,7 +312,7 @@ impl Ordered {
     pub(crate) fn remove(&mut self, tx: &mut Tx<'_>, (key, row): &Row, end: Option<Order>) {
         tx.remove::<Elements>(key, row);
         tx.member_key_of(key).inspect(|it| tx.remove::<Elements>(it, row));
-        let span = self.counts.find(tx, Target::Key(&key.0[KEY_AT..]));
+        let span = self.counts.find(tx, SpanLookup::Key(&key.0[KEY_AT..]));
         self.counts.subtract(tx, &span, 1);
         let (at, of) = (self.it.position_of(key), &mut self.it);
         let step = if of.is_sparse { 1 } else { GAP };
@@ -345,13 +345,13 @@ impl Ordered {
         } else if *key >= end {
             return self.it.count;
         }
-        let span = self.short_span(tx, Target::Key(&key.0[KEY_AT..]));
+        let span = self.short_span(tx, SpanLookup::Key(&key.0[KEY_AT..]));
         let before = (self.it.range_of(&span).0, key.clone());
         span.start + tx.visible(&self.it, before, Order::Up, span.count).count() as u64
     }
 
     /// Finds a span, and splits it until it is short: from the nearer end, or from both in turn if that is unknown.
-    fn short_span(&mut self, tx: &mut Tx<'_>, target: Target<'_>) -> Span {
+    fn short_span(&mut self, tx: &mut Tx<'_>, target: SpanLookup<'_>) -> Span {
         let mut end = Order::Up;
         loop {
             let span = self.counts.find(tx, target);
@@ -359,9 +359,9 @@ impl Ordered {
                 return span;
             }
             end = match target {
-                Target::Key(_) => opposite(end),
-                Target::Rank(rank) if rank - span.start < span.count / 2 => Order::Up,
-                Target::Rank(_) => Order::Down,
+                SpanLookup::Key(_) => opposite(end),
+                SpanLookup::Rank(rank) if rank - span.start < span.count / 2 => Order::Up,
+                SpanLookup::Rank(_) => Order::Down,
             };
             // No limit applies: the call would be undone, and its repeat would have the same work before it.
             let before = (tx.steps, std::mem::take(&mut tx.session.is_reading));

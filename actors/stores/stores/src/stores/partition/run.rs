@@ -11,7 +11,7 @@ use resp::{Protocol, Reply};
 
 use super::head::{Cx, Partition};
 use super::rows::{Chunks, Keys, Raw, short};
-use super::tx::{Interrupt, Session, Tx};
+use super::tx::{CallSession, Interrupt, Tx};
 use crate::stores::api::{
     Batch, BatchError, Binary, Blob, DATABASES, Limit, Mode, Outcome, Ran, Read, ReadChunk, Run,
     RunFreeing, Stage, Unit, WATCHED_MAX,
@@ -161,12 +161,12 @@ impl Tx<'_> {
 
     /// Yields the reply, or else another outcome.
     fn run_piece(&mut self, unit: &Unit, inline: &[u8]) -> Result<Blob, Outcome> {
-        self.begin_unit(Session {
+        self.begin_unit(CallSession {
             database: unit.database % DATABASES,
             protocol: if unit.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 },
             write_error: unit.is_read_only.then_some(NO_PERMISSION),
             is_retry: matches!(unit.mode, Mode::Retry),
-            ..Session::default()
+            ..CallSession::default()
         });
         let loaded = (!unit.calls.chunks.is_empty()).then(|| self.load(&unit.calls));
         if let Some(calls) = &loaded {

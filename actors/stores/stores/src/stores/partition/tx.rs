@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use entity::transaction::{Halt, Order};
+use entity::transaction::{Order, UnwindReason};
 use entity::{Table, Time};
 use resp::Protocol;
 
@@ -61,11 +61,11 @@ impl Interrupt {
     /// Runs work that may be interrupted. A panic counts as one in releases, because three of them would quarantine a store.
     pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Self> {
         catch_unwind(AssertUnwindSafe(work)).map_err(|payload| {
-            match (payload.downcast_ref::<Self>(), payload.downcast_ref::<Halt>()) {
+            match (payload.downcast_ref::<Self>(), payload.downcast_ref::<UnwindReason>()) {
                 (Some(interrupt), _) => *interrupt,
-                (_, Some(Halt::Limit(_))) => Self::TooLarge(Limit::WrittenBytes),
+                (_, Some(UnwindReason::Limit(_))) => Self::TooLarge(Limit::WrittenBytes),
                 (_, None) if !cfg!(debug_assertions) => Self::Defect,
-                (_, Some(Halt::Miss(_)) | None) => resume_unwind(payload),
+                (_, Some(UnwindReason::Miss(_)) | None) => resume_unwind(payload),
             }
         })
     }
@@ -90,7 +90,7 @@ pub struct Tx<'a> {
     pub(crate) id: PartitionId,
     /// In milliseconds since 1970.
     pub now: u64,
-    pub(crate) session: Session,
+    pub(crate) session: CallSession,
     /// Whether commands that need room are refused.
     pub(crate) is_full: bool,
     /// See [`Tx::free_space_soon`].
@@ -118,7 +118,7 @@ pub struct Tx<'a> {
 
 /// Connection state under which a call runs.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Session {
+pub(crate) struct CallSession {
     /// The id of the connection, or 0 if the unit does not name it.
     pub(crate) client: u64,
     pub(crate) database: u8,
@@ -169,7 +169,7 @@ impl<'a> Tx<'a> {
             head,
             id,
             now: now.0 / 1_000,
-            session: Session::default(),
+            session: CallSession::default(),
             is_full: false,
             is_freeing: false,
             steps: STEPS_MAX,
@@ -217,7 +217,7 @@ impl<'a> Tx<'a> {
     }
 
     /// Gives the next unit the whole of each limit.
-    pub(crate) fn begin_unit(&mut self, session: Session) {
+    pub(crate) fn begin_unit(&mut self, session: CallSession) {
         self.loaded_bytes = 0;
         (self.steps, self.session, self.blocked) = (STEPS_MAX, session, None);
         self.known.clear();

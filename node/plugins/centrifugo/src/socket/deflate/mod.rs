@@ -10,5 +10,5 @@ mod offer;
 mod relabel;
 mod socket;
 
-pub(super) use offer::Offer;
+pub(super) use offer::DeflateOffer;
 pub(super) use socket::DeflateSocket;

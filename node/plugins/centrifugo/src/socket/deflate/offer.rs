@@ -12,11 +12,11 @@ const ACCEPTED: &str = "permessage-deflate; server_no_context_takeover; client_n
 
 /// An offer of a client that can be accepted.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Offer {
+pub(crate) struct DeflateOffer {
     server_max_window_bits: Option<u8>,
 }
 
-impl Offer {
+impl DeflateOffer {
     /// The first one in a request. Malformed offers are declined, as are other extensions.
     pub(crate) fn first(headers: &HeaderMap) -> Option<Self> {
         let lines = headers.get_all(SEC_WEBSOCKET_EXTENSIONS).iter();

@@ -20,7 +20,7 @@ const BINARY: u8 = 2;
 
 /// What a message was sent as.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Label {
+pub(super) struct MessageLabel {
     pub(super) data: Data,
     pub(super) is_compressed: bool,
 }
@@ -33,7 +33,7 @@ pub(super) struct Relabel<S> {
     /// What is still to come of its payload.
     payload_bytes: usize,
     /// Of the messages in tungstenite's read buffer, which it fills only when it has no whole frame.
-    labels: VecDeque<Label>,
+    labels: VecDeque<MessageLabel>,
 }
 
 impl<S> Relabel<S> {
@@ -42,7 +42,7 @@ impl<S> Relabel<S> {
     }
 
     /// Takes the label of the oldest text or binary message.
-    pub(super) fn take_label(&mut self) -> Option<Label> {
+    pub(super) fn take_label(&mut self) -> Option<MessageLabel> {
         self.labels.pop_front()
     }
 
@@ -73,7 +73,7 @@ impl<S> Relabel<S> {
             _ => return,
         };
         let is_compressed = *first & RSV1 != 0;
-        self.labels.push_back(Label { data, is_compressed });
+        self.labels.push_back(MessageLabel { data, is_compressed });
         if is_compressed {
             *first = (*first & !(RSV1 | OPCODE)) | BINARY;
         }

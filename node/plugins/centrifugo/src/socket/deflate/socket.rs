@@ -13,12 +13,12 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 
 use super::codec::{deflate, inflate};
-use super::offer::Offer;
+use super::offer::DeflateOffer;
 use super::relabel::Relabel;
 use crate::socket::disconnect::{BAD_REQUEST, Disconnect, NO_FRAME, NO_TEXT, SLOW};
-use crate::socket::encoding::{Encoding, Frame};
+use crate::socket::encoding::{ProtocolEncoding, ReplyFrame};
 use crate::socket::upgrade::{READ_BYTES, WRITE_MAX};
-use crate::socket::wire::Sent;
+use crate::socket::wire::FrameSendResult;
 
 /// A WebSocket on which each message may be compressed.
 pub(in crate::socket) struct DeflateSocket {
@@ -29,7 +29,7 @@ pub(in crate::socket) struct DeflateSocket {
 }
 
 impl DeflateSocket {
-    pub(crate) async fn new(upgraded: Upgraded, offer: Offer, bytes_max: usize) -> Self {
+    pub(crate) async fn new(upgraded: Upgraded, offer: DeflateOffer, bytes_max: usize) -> Self {
         let config = WebSocketConfig::default()
             .read_buffer_size(READ_BYTES)
             .write_buffer_size(0)
@@ -40,7 +40,10 @@ impl DeflateSocket {
         Self { socket, window_bits: offer.window_bits(), bytes_max }
     }
 
-    pub(crate) async fn hear(&mut self, encoding: Encoding) -> Result<Option<Bytes>, Disconnect> {
+    pub(crate) async fn hear(
+        &mut self,
+        encoding: ProtocolEncoding,
+    ) -> Result<Option<Bytes>, Disconnect> {
         // One read may hold dozens of messages of the largest size: other tasks get their turn.
         consume_budget().await;
         loop {
@@ -55,10 +58,10 @@ impl DeflateSocket {
         }
     }
 
-    pub(crate) async fn send(&mut self, frame: Frame) -> Result<Sent, Disconnect> {
+    pub(crate) async fn send(&mut self, frame: ReplyFrame) -> Result<FrameSendResult, Disconnect> {
         let sending = self.socket.send(encode(frame, self.window_bits));
         let sent = timeout(WRITE_MAX, sending).await.map_err(|_late| SLOW)?;
-        Ok(if sent.is_ok() { Sent::Done } else { Sent::InVain })
+        Ok(if sent.is_ok() { FrameSendResult::Done } else { FrameSendResult::InVain })
     }
 
     pub(crate) async fn end(mut self: Box<Self>, why: Disconnect, until: Instant) {
@@ -70,10 +73,10 @@ impl DeflateSocket {
         timeout(WRITE_MAX, self.socket.flush()).await.map(drop).ok();
     }
 
-    fn decode(&mut self, payload: Bytes, encoding: Encoding) -> Result<Bytes, Disconnect> {
+    fn decode(&mut self, payload: Bytes, encoding: ProtocolEncoding) -> Result<Bytes, Disconnect> {
         let label = self.socket.get_mut().take_label().ok_or(NO_FRAME)?;
         let is_text = label.data == Data::Text;
-        if is_text != matches!(encoding, Encoding::Json) {
+        if is_text != matches!(encoding, ProtocolEncoding::Json) {
             return Err(BAD_REQUEST);
         }
         if !label.is_compressed {
@@ -87,10 +90,10 @@ impl DeflateSocket {
     }
 }
 
-fn encode(frame: Frame, window_bits: u8) -> Message {
+fn encode(frame: ReplyFrame, window_bits: u8) -> Message {
     let (data, plain) = match frame {
-        Frame::Text(text) => (Data::Text, text.into_bytes()),
-        Frame::Binary(bytes) => (Data::Binary, bytes),
+        ReplyFrame::Text(text) => (Data::Text, text.into_bytes()),
+        ReplyFrame::Binary(bytes) => (Data::Binary, bytes),
     };
     let compressed = deflate(&plain, window_bits);
     let is_compressed = compressed.is_some();

@@ -4,7 +4,7 @@ use std::io::Read;
 
 use flate2::Compression;
 use flate2::read::{DeflateEncoder, GzEncoder, ZlibEncoder};
-use web_pages::{Kind, decompress, kind, sitemap};
+use web_pages::{DocumentKind, decompress, kind, sitemap};
 
 fn all(mut encoder: impl Read) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -40,12 +40,12 @@ fn codings_are_undone_within_the_limit() {
 #[test]
 fn kinds_are_declared_or_sniffed() {
     for (content_type, body, expected) in [
-        (Some("Text/HTML; charset=utf-8"), "", Some(Kind::Html)),
-        (Some("text/plain"), "<html>", Some(Kind::Text)),
+        (Some("Text/HTML; charset=utf-8"), "", Some(DocumentKind::Html)),
+        (Some("text/plain"), "<html>", Some(DocumentKind::Text)),
         (Some("image/png"), "<html>", None),
-        (Some("application/octet-stream"), "%PDF-1.4", Some(Kind::Pdf)),
-        (None, "\u{FEFF}\n<!DOCTYPE HTML>", Some(Kind::Html)),
-        (None, "Words.", Some(Kind::Text)),
+        (Some("application/octet-stream"), "%PDF-1.4", Some(DocumentKind::Pdf)),
+        (None, "\u{FEFF}\n<!DOCTYPE HTML>", Some(DocumentKind::Html)),
+        (None, "Words.", Some(DocumentKind::Text)),
         (None, "GIF89a\0", None),
     ] {
         assert_eq!(kind(content_type, body.as_bytes()), expected, "{body}");

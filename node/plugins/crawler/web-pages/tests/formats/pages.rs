@@ -1,10 +1,10 @@
 //! Text, links, metadata, charsets and fingerprints.
 
 use encoding_rs::{EUC_KR, UTF_8, WINDOWS_1252};
-use web_pages::{Kind, LINKS_MAX, Page, TEXT_BYTES_MAX, read};
+use web_pages::{DocumentKind, LINKS_MAX, TEXT_BYTES_MAX, WebPage, read};
 
-fn page(html: &str) -> Page {
-    read(Kind::Html, "http://h/d/", None, &[], html.as_bytes())
+fn page(html: &str) -> WebPage {
+    read(DocumentKind::Html, "http://h/d/", None, &[], html.as_bytes())
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn metadata_is_extracted() {
     let picture = Some("http://h/d/t.png".to_owned());
     assert_eq!(
         plain,
-        Page { title: "A & B".into(), description: "D".into(), picture, ..Page::default() }
+        WebPage { title: "A & B".into(), description: "D".into(), picture, ..WebPage::default() }
     );
     let long = "한".repeat(600);
     let rich = page(&format!(
@@ -74,7 +74,7 @@ fn robots_headers_are_obeyed() {
         (&["unavailable_after: Fri, 25 Jun 2010 15:00:00 GMT, noindex"], true, 1),
     ];
     for (values, is_noindex, links) in cases {
-        let page = read(Kind::Html, "http://h/", None, values, b"<a href=a>");
+        let page = read(DocumentKind::Html, "http://h/", None, values, b"<a href=a>");
         assert_eq!((page.is_noindex, page.links.len()), (is_noindex, links), "{values:?}");
     }
 }
@@ -100,11 +100,12 @@ fn charsets_are_declared_or_detected() {
     ] {
         let html = format!("{start}{text}");
         assert_eq!(
-            read(Kind::Html, "http://h/", Some(header), &[], &encoding.encode(&html).0).text,
+            read(DocumentKind::Html, "http://h/", Some(header), &[], &encoding.encode(&html).0)
+                .text,
             text
         );
     }
-    let text = |body: &[u8]| read(Kind::Text, "http://h/", None, &[], body).text;
+    let text = |body: &[u8]| read(DocumentKind::Text, "http://h/", None, &[], body).text;
     assert_eq!(text(b"\xFF\xFEa\0\x5C\xD5"), "a한");
     assert_eq!(text(&"한글".as_bytes()[..5]), "한\u{FFFD}");
 }
@@ -118,9 +119,9 @@ fn stray_bytes_do_not_refute_a_declaration_of_utf8() {
     ];
     for (body, expected) in cases {
         for (kind, header, start) in [
-            (Kind::Html, "text/html; charset=utf-8", ""),
-            (Kind::Html, "text/html", "<meta charset=utf-8>"),
-            (Kind::Text, "text/plain; charset=utf-8", ""),
+            (DocumentKind::Html, "text/html; charset=utf-8", ""),
+            (DocumentKind::Html, "text/html", "<meta charset=utf-8>"),
+            (DocumentKind::Text, "text/plain; charset=utf-8", ""),
         ] {
             let body = [start.as_bytes(), body].concat();
             assert_eq!(
@@ -142,7 +143,7 @@ fn text_is_composed() {
     let composed = html("é한");
     assert!(composed.title == "é한" && composed.digest.is_some(), "{composed:?}");
     assert_eq!(html("e&#x301;\u{1112}\u{1161}\u{11AB}"), composed);
-    for kind in [Kind::Text, Kind::Pdf] {
+    for kind in [DocumentKind::Text, DocumentKind::Pdf] {
         assert_eq!(read(kind, "http://h/", None, &[], "e\u{301}".as_bytes()).text, "é");
     }
 }
@@ -203,7 +204,7 @@ fn cards_are_read_in_each_usual_form() {
                 {"headline": "T", "description": "D", "image": {"url": "p"}}]}"#,
         ),
     ] {
-        let Page { title, description, picture, text, .. } = page(&html);
+        let WebPage { title, description, picture, text, .. } = page(&html);
         assert_eq!([title, description, picture.unwrap(), text], ["T", "D", "http://h/d/p", ""]);
     }
 }

@@ -19,13 +19,13 @@ const RETRY: Duration = Duration::from_millis(250);
 
 /// The webhooks and checks as this node knows them. Clones share state.
 #[derive(Clone)]
-pub(crate) struct Catalog {
+pub(crate) struct WebhookCatalogCache {
     pub(crate) client: Client,
     /// None until it has been read once.
     pub(crate) copy: watch::Sender<Option<Arc<LoadedWebhooks>>>,
 }
 
-impl Catalog {
+impl WebhookCatalogCache {
     pub(crate) fn new(client: Client) -> Self {
         Self { client, copy: watch::Sender::new(None) }
     }

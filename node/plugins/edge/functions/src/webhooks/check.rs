@@ -11,15 +11,15 @@ use gateway::write_check::WriteChecker;
 use http::Request;
 use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt;
-use outbound::Functions;
+use outbound::FunctionInvoker;
 use tokio::time::{Instant, timeout};
 
-use crate::webhooks::catalog::Catalog;
+use crate::webhooks::catalog::WebhookCatalogCache;
 
 /// Most bytes of the reason for a rejection that its author sees.
 const REASON_BYTES_MAX: usize = 500;
 
-pub(crate) fn checker(catalog: Catalog, functions: Functions) -> WriteChecker {
+pub(crate) fn checker(catalog: WebhookCatalogCache, functions: FunctionInvoker) -> WriteChecker {
     let known = catalog.clone();
     WriteChecker {
         is_needed: Box::new(move || {
@@ -32,8 +32,8 @@ pub(crate) fn checker(catalog: Catalog, functions: Functions) -> WriteChecker {
 }
 
 async fn run(
-    catalog: Catalog,
-    functions: Functions,
+    catalog: WebhookCatalogCache,
+    functions: FunctionInvoker,
     draft: WriteDraft,
     deadline: Instant,
 ) -> Result<(), Problem> {
@@ -63,7 +63,7 @@ async fn run(
 
 /// The reason for which the function rejects a draft, if it does.
 async fn rejection(
-    functions: &Functions,
+    functions: &FunctionInvoker,
     name: &str,
     json: String,
 ) -> Result<Option<String>, String> {

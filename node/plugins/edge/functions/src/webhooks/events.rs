@@ -12,7 +12,7 @@ use runtime::calls::{call, reply};
 use runtime::client::Client;
 use runtime::led::{self, Consumer};
 
-use crate::webhooks::catalog::Catalog;
+use crate::webhooks::catalog::WebhookCatalogCache;
 
 /// Its name among the consumers of a shard.
 const CONSUMER: &str = "webhooks";
@@ -33,7 +33,7 @@ pub(crate) fn matches(pattern: &str, event: &str) -> bool {
 }
 
 /// Consumes until the node ends. Without webhooks it removes its positions, and sleeps.
-pub(crate) async fn consume(catalog: Catalog) {
+pub(crate) async fn consume(catalog: WebhookCatalogCache) {
     let (catalog, mut copies) = (&catalog, catalog.copy.subscribe());
     let client = &catalog.client;
     loop {
@@ -59,7 +59,11 @@ pub(crate) async fn consume(catalog: Catalog) {
     }
 }
 
-async fn fan_out(catalog: &Catalog, shard: ShardId, events: Vec<EventView>) -> Result<(), Problem> {
+async fn fan_out(
+    catalog: &WebhookCatalogCache,
+    shard: ShardId,
+    events: Vec<EventView>,
+) -> Result<(), Problem> {
     // The copy may lack a webhook that was created just before these events.
     let all = catalog.load().await?;
     let added: Vec<_> =

@@ -10,7 +10,7 @@ use tokio::sync::{Mutex, Semaphore, oneshot};
 type Waiting = (AttemptReport, oneshot::Sender<Result<(), Problem>>);
 
 /// The running jobs of one webhook.
-pub(crate) struct Lane {
+pub(crate) struct WebhookLane {
     /// One permit for each request.
     pub(crate) requests: Semaphore,
     waiting: Shared<Vec<Waiting>>,
@@ -18,7 +18,7 @@ pub(crate) struct Lane {
     committing: Mutex<()>,
 }
 
-impl Lane {
+impl WebhookLane {
     pub(crate) fn new(concurrency: u32) -> Self {
         let requests = Semaphore::new(concurrency as usize);
         Self { requests, waiting: Shared::default(), committing: Mutex::default() }

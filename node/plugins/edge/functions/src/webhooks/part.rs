@@ -12,11 +12,11 @@ use gateway::part::{Mount, OpenError, Part};
 use gateway::plugin::DevCluster;
 use gateway::{Gateway, Plugin};
 use http::Uri;
-use outbound::{Egress, Guard};
+use outbound::{Egress, EgressGuard};
 use runtime::calls::{call, reply};
 use serde::Deserialize;
 
-use crate::webhooks::catalog::Catalog;
+use crate::webhooks::catalog::WebhookCatalogCache;
 use crate::webhooks::{check, events, sender};
 
 const SECTION: Section = Section::table("webhooks");
@@ -33,7 +33,7 @@ pub fn plugin() -> Plugin {
         .command("webhooks", about, Webhooks::run)
 }
 
-struct WebhooksPart(Guard);
+struct WebhooksPart(EgressGuard);
 
 /// The section; `config/roost.toml` explains it.
 #[derive(Default, Deserialize)]
@@ -46,7 +46,7 @@ impl Part for WebhooksPart {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        match Guard::new(&SECTION.read::<Settings>(config)?.allowed_networks) {
+        match EgressGuard::new(&SECTION.read::<Settings>(config)?.allowed_networks) {
             Ok(guard) => Ok(Self(guard)),
             Err(why) => Err(SECTION.refuse(format_args!("allowed_networks: {why}"))),
         }
@@ -54,7 +54,7 @@ impl Part for WebhooksPart {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let gateway = Arc::clone(&node.gateway);
-        let catalog = Catalog::new(gateway.client.clone());
+        let catalog = WebhookCatalogCache::new(gateway.client.clone());
         let web = node.need::<Egress>().client(Some(self.0.clone()));
         node.workers.push(sender::worker(catalog.clone(), web, &gateway.metrics));
         let checker = check::checker(catalog.clone(), node.find().unwrap_or_default());
@@ -91,7 +91,7 @@ fn allow_loopback(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
 }
 
 async fn set_webhook(
-    state: Arc<(Arc<Gateway>, Guard)>,
+    state: Arc<(Arc<Gateway>, EgressGuard)>,
     name: String,
     settings: WebhookSettings,
 ) -> Result<Webhook, Problem> {

@@ -26,8 +26,8 @@ use ring::hmac;
 use runtime::calls::{ask, call, reply};
 use tasks::Shared;
 
-use crate::webhooks::catalog::Catalog;
-use crate::webhooks::lane::Lane;
+use crate::webhooks::catalog::WebhookCatalogCache;
+use crate::webhooks::lane::WebhookLane;
 
 /// The hosts that webhooks may have, for error messages.
 pub(crate) const PERMITTED: &str = "a public address, or one in allowed_networks of [webhooks]";
@@ -38,20 +38,20 @@ const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 /// Longest job: it may wait for all others of its webhook to time out, one after the other.
 const JOB_MAX: Duration = Duration::from_hours(2);
 
-struct Sender {
-    catalog: Catalog,
+struct WebhookSender {
+    catalog: WebhookCatalogCache,
     web: WebClient,
     /// By webhook and concurrency.
-    lanes: Shared<BTreeMap<(Id, u32), Arc<Lane>>>,
+    lanes: Shared<BTreeMap<(Id, u32), Arc<WebhookLane>>>,
     attempts: IntCounterVec,
 }
 
 /// Makes the worker. It has room for the running jobs of all webhooks, so those that hang take none from the others.
-pub(crate) fn worker(catalog: Catalog, web: WebClient, metrics: &Metrics) -> Worker {
+pub(crate) fn worker(catalog: WebhookCatalogCache, web: WebClient, metrics: &Metrics) -> Worker {
     let opts = Opts::new("roost_webhook_attempts_total", "Attempts of webhooks by outcome.");
     let attempts = IntCounterVec::new(opts, &["webhook", "outcome"]).expect("sound names");
     metrics.add(attempts.clone());
-    let sender = Arc::new(Sender { catalog, web, lanes: Shared::default(), attempts });
+    let sender = Arc::new(WebhookSender { catalog, web, lanes: Shared::default(), attempts });
     let mut worker = Worker::new(attempts_queue(), move |job, _| Arc::clone(&sender).run(job));
     worker.at_once = WEBHOOKS_MAX * RUNNING_MAX;
     worker.timeout = JOB_MAX;
@@ -62,7 +62,7 @@ pub(crate) fn worker(catalog: Catalog, web: WebClient, metrics: &Metrics) -> Wor
     worker
 }
 
-impl Sender {
+impl WebhookSender {
     async fn run(self: Arc<Self>, job: Job) -> Result<(), Failure> {
         Box::pin(self.attempt(job.read()?)).await.map_err(|it| Failure::retry(it.detail))
     }
@@ -109,12 +109,12 @@ impl Sender {
         lane.record(client, AttemptReport { job, attempt, retry_seconds }).await
     }
 
-    fn lane(&self, webhook: &Webhook) -> Arc<Lane> {
+    fn lane(&self, webhook: &Webhook) -> Arc<WebhookLane> {
         let concurrency = webhook.settings.concurrency;
         self.lanes.with(|all| {
             all.retain(|_, it| Arc::strong_count(it) > 1);
             let entry = all.entry((webhook.id, concurrency));
-            Arc::clone(entry.or_insert_with(|| Arc::new(Lane::new(concurrency))))
+            Arc::clone(entry.or_insert_with(|| Arc::new(WebhookLane::new(concurrency))))
         })
     }
 

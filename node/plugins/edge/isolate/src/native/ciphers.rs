@@ -32,7 +32,7 @@ pub(super) fn install(native: &Object<'_>) -> Result<()> {
         "hkdf",
         |hash: String, key: Bytes, salt: Bytes, info: Bytes, mut out: Bytes| {
             let secret = hkdf::Salt::new(algorithms(&hash)?.0, &salt).extract(&key);
-            secret.expand(&[&info], Length(out.len())).ok()?.fill(&mut out.0).ok()?;
+            secret.expand(&[&info], HkdfLength(out.len())).ok()?.fill(&mut out.0).ok()?;
             Some(out)
         },
     )?;
@@ -72,9 +72,9 @@ fn algorithms(hash: &str) -> Option<(hkdf::Algorithm, pbkdf2::Algorithm)> {
     }
 }
 
-struct Length(usize);
+struct HkdfLength(usize);
 
-impl hkdf::KeyType for Length {
+impl hkdf::KeyType for HkdfLength {
     fn len(&self) -> usize {
         self.0
     }

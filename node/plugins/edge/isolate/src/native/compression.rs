@@ -17,7 +17,7 @@ const CHUNK_BYTES_MAX: usize = 64 << 10;
 
 pub(super) fn install<'js>(native: &Object<'js>) -> Result<()> {
     define(native, "coder", |ctx: Ctx<'js>, kind: String| {
-        let (input, level) = (Input::default(), Compression::default());
+        let (input, level) = (ChunkReader::default(), Compression::default());
         match &*kind {
             "compress gzip" => coder(ctx, GzEncoder::new(input, level), GzEncoder::get_mut),
             "compress deflate" => coder(ctx, ZlibEncoder::new(input, level), ZlibEncoder::get_mut),
@@ -38,7 +38,7 @@ pub(super) fn install<'js>(native: &Object<'js>) -> Result<()> {
 fn coder<C: Read + 'static>(
     ctx: Ctx<'_>,
     mut coder: C,
-    input: fn(&mut C) -> &mut Input,
+    input: fn(&mut C) -> &mut ChunkReader,
 ) -> Result<Function<'_>> {
     let step = move |ctx: Ctx<'_>, chunk: Option<Bytes>| {
         match chunk {
@@ -59,19 +59,19 @@ fn coder<C: Read + 'static>(
 
 /// A reader that would block while it waits for the next chunk.
 #[derive(Default)]
-struct Input {
+struct ChunkReader {
     bytes: VecDeque<u8>,
     has_ended: bool,
 }
 
-impl Read for Input {
+impl Read for ChunkReader {
     fn read(&mut self, target: &mut [u8]) -> io::Result<usize> {
         self.fill_buf()?;
         self.bytes.read(target)
     }
 }
 
-impl BufRead for Input {
+impl BufRead for ChunkReader {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.bytes.is_empty() && !self.has_ended {
             return Err(ErrorKind::WouldBlock.into());

@@ -47,9 +47,9 @@ fn rewriter<'js>(ctx: Ctx<'js>, rules: &[Rule], charset: &str) -> Result<Functio
         encoding.ok_or_else(|| type_error(&ctx, format!("HTML in {charset} is not supported")))?;
     let memory = MemorySettings::new().with_max_allowed_memory_usage(PARSER_BYTES_MAX);
     let mut settings = Settings::new().with_encoding(encoding).with_memory_settings(memory);
-    let pass = Rc::new(Pass::default());
+    let pass = Rc::new(RewritePass::default());
     for (rule, (scope, kind)) in rules.iter().enumerate() {
-        let on = Handler { pass: Rc::clone(&pass), rule };
+        let on = RewriteHandler { pass: Rc::clone(&pass), rule };
         settings = if let Some(scope) = scope {
             let handlers = ElementContentHandlers::default();
             let handlers = match &**kind {
@@ -94,7 +94,7 @@ fn rewriter<'js>(ctx: Ctx<'js>, rules: &[Rule], charset: &str) -> Result<Functio
 }
 
 #[derive(Default)]
-struct Pass {
+struct RewritePass {
     edits: RefCell<VecDeque<Vec<Edit>>>,
     tokens: RefCell<Vec<(usize, Value)>>,
     output: RefCell<Vec<u8>>,
@@ -103,8 +103,8 @@ struct Pass {
 }
 
 #[derive(Clone)]
-struct Handler {
-    pass: Rc<Pass>,
+struct RewriteHandler {
+    pass: Rc<RewritePass>,
     rule: usize,
 }
 
@@ -121,7 +121,7 @@ macro_rules! apply {
     };
 }
 
-impl Handler {
+impl RewriteHandler {
     fn report(&self, token: Value) -> Vec<Edit> {
         self.pass.tokens.borrow_mut().push((self.rule, token));
         self.pass.edits.borrow_mut().pop_front().unwrap_or_default()

@@ -22,7 +22,7 @@ pub(super) fn install<'js>(native: &Object<'js>) -> Result<()> {
         number::to_numbering_system(&text, &system)
     })?;
     define(native, "isUnit", |name: String| Unit::from_ecma_id(&name).is_some())?;
-    let codes = Codes::default();
+    let codes = UnitCodes::default();
     define(native, "numberLayout", move |ctx: Ctx<'js>, tag: String, wanted: Object<'js>| {
         let options = options(&wanted, &codes)?;
         Function::new(ctx, move |value: f64, fraction_digits: Option<u8>| {
@@ -76,7 +76,7 @@ fn layout(
 }
 
 /// Reads the resolved options of an `Intl.NumberFormat`.
-fn options(wanted: &Object<'_>, codes: &Codes) -> Result<NumberFormatOptions> {
+fn options(wanted: &Object<'_>, codes: &UnitCodes) -> Result<NumberFormatOptions> {
     let mut options = NumberFormatOptions::default();
     for property in wanted.props::<String, rquickjs::Coerced<String>>() {
         let (name, value) = property?;
@@ -113,9 +113,9 @@ fn options(wanted: &Object<'_>, codes: &Codes) -> Result<NumberFormatOptions> {
 
 /// Codes of currencies and units, which the formatter takes only as static strings.
 #[derive(Default)]
-struct Codes(RefCell<BTreeSet<&'static str>>);
+struct UnitCodes(RefCell<BTreeSet<&'static str>>);
 
-impl Codes {
+impl UnitCodes {
     /// Leaks each well-formed code once. There are about 20,000.
     fn intern(&self, code: &str) -> Option<&'static str> {
         let is_currency = code.len() == 3 && code.bytes().all(|it| it.is_ascii_uppercase());

@@ -21,7 +21,7 @@ pub(super) fn install(native: &Object<'_>) -> Result<()> {
         let options =
             UrlPatternOptions { regex_syntax: RegexSyntax::EcmaScript, ignore_case: false };
         let init = patterns::process_construct_pattern_input(input.0, base.as_deref());
-        let pattern = init.and_then(|it| patterns::parse_pattern::<Source>(it, options));
+        let pattern = init.and_then(|it| patterns::parse_pattern::<RegexSource>(it, options));
         pattern.map(Json).map_err(|it| type_error(&ctx, it))
     })?;
     define(native, "parsePatternInput", |ctx: Ctx<'_>, input: Input, base: Option<String>| {
@@ -32,9 +32,9 @@ pub(super) fn install(native: &Object<'_>) -> Result<()> {
 }
 
 /// A regular expression that the engine compiles, so that it may have lookarounds. Only schemes are matched here.
-struct Source(patterns::EcmaRegexp);
+struct RegexSource(patterns::EcmaRegexp);
 
-impl RegExp for Source {
+impl RegExp for RegexSource {
     fn syntax() -> RegexSyntax {
         RegexSyntax::EcmaScript
     }

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use isolate::Failure;
+use isolate::ScriptFailure;
 
 use crate::rig::{evaluator, pool, run, script};
 
@@ -49,7 +49,7 @@ async fn compressors_count_against_the_heap_until_they_end() {
         await new Response(new Response('a').body.pipeThrough(new CompressionStream('gzip'))).bytes()";
     run(&pool, ended).await.unwrap();
     let open = "Array.from({ length: 100 }, () => new CompressionStream('gzip'))";
-    assert_eq!(run(&pool, open).await, Err(Failure::Memory));
+    assert_eq!(run(&pool, open).await, Err(ScriptFailure::Memory));
 }
 
 #[tokio::test]

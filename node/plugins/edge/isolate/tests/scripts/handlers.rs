@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::FutureExt;
-use isolate::{Call, Failure, HOST_CALLS_IN_FLIGHT_MAX, Handlers, Host, HostCall, HostReply};
+use isolate::{Call, HOST_CALLS_IN_FLIGHT_MAX, Handlers, Host, HostCall, HostReply, ScriptFailure};
 use tokio::sync::{Barrier, Notify};
 
 use crate::rig::{code, evaluator, fetch, host, pool, request, run, script, text};
@@ -22,11 +22,12 @@ async fn check_lists_handlers_or_names_the_fault() {
         ("await new Promise(() => {})", "never settles"),
     ] {
         let result = pool(script(source)).check().await;
-        let is_named = matches!(&result, Err(Failure::Exception(it)) if it.contains(expected));
+        let is_named =
+            matches!(&result, Err(ScriptFailure::Exception(it)) if it.contains(expected));
         assert!(is_named, "{source}: {result:?}");
     }
     let greedy = script("for (const all = []; ; ) all.push(new Uint8Array(1e6))");
-    assert_eq!(pool(greedy).check().await, Err(Failure::Memory));
+    assert_eq!(pool(greedy).check().await, Err(ScriptFailure::Memory));
 }
 
 #[tokio::test]
@@ -129,7 +130,8 @@ async fn errors_say_what_is_wrong() {
         ("ctx.waitUntil(Promise.reject(new Error('late')))", "Error: late"),
     ] {
         let result = run(&pool, &format!("return {source}")).await;
-        let is_named = matches!(&result, Err(Failure::Exception(it)) if it.contains(expected));
+        let is_named =
+            matches!(&result, Err(ScriptFailure::Exception(it)) if it.contains(expected));
         assert!(is_named, "{source}: {result:?}");
     }
 }

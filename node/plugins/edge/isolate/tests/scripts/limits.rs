@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use futures::FutureExt;
-use isolate::{BODY_BYTES_MAX, Failure, HOST_CALLS_MAX, LOG_BYTES_MAX, LOG_LINES_MAX, Script};
+use isolate::{
+    BODY_BYTES_MAX, HOST_CALLS_MAX, LOG_BYTES_MAX, LOG_LINES_MAX, Script, ScriptFailure,
+};
 
 use crate::rig::{code, evaluator, fetch, host, pool, run};
 
-async fn check(script: Script, sources: &[&str], is_expected: impl Fn(&Failure) -> bool) {
+async fn check(script: Script, sources: &[&str], is_expected: impl Fn(&ScriptFailure) -> bool) {
     let pool = pool(script);
     for source in sources {
         let result = run(&pool, source).await;
@@ -28,7 +30,7 @@ async fn endless_computation_exceeds_the_cpu_limit() {
     ];
     let (cpu_max, wall_max) = (Duration::from_millis(50), Duration::from_secs(20));
     let script = Script { cpu_max, wall_max, ..evaluator() };
-    check(script, &sources, |it| *it == Failure::Cpu).await;
+    check(script, &sources, |it| *it == ScriptFailure::Cpu).await;
 }
 
 #[tokio::test]
@@ -43,7 +45,7 @@ async fn endless_allocation_exceeds_the_memory_limit() {
         try { for (;;) all.push(new Uint8Array(1e5)) } catch { return new Response('', { status: 500 }) }",
     ];
     let script = Script { memory_bytes: 4 << 20, ..evaluator() };
-    check(script, &sources, |it| *it == Failure::Memory).await;
+    check(script, &sources, |it| *it == ScriptFailure::Memory).await;
 }
 
 #[tokio::test]
@@ -54,13 +56,13 @@ async fn native_memory_is_bounded_within_a_call_and_across_short_calls() {
         (globalThis.kept ??= []).push(rewriter.transform(new Response(new ReadableStream())))";
     let script = Script { cpu_max: Duration::from_mins(1), ..evaluator() };
     let source = format!("for (let i = 0; i < 400; i++) {{ {keep} }} await scheduler.wait(5000)");
-    check(script, &[&source], |it| *it == Failure::Memory).await;
+    check(script, &[&source], |it| *it == ScriptFailure::Memory).await;
 
     let (pool, source) = (pool(evaluator()), format!("{keep}; return kept.length"));
     for count in 1..600 {
         match run(&pool, &source).await {
             Ok(kept) if kept == count.to_string() => {}
-            Ok(_) | Err(Failure::Memory) => return,
+            Ok(_) | Err(ScriptFailure::Memory) => return,
             Err(other) => panic!("{other}"),
         }
     }
@@ -69,7 +71,7 @@ async fn native_memory_is_bounded_within_a_call_and_across_short_calls() {
 
 #[tokio::test]
 async fn deep_recursion_and_stuck_promises_are_exceptions() {
-    let says = |text| move |it: &Failure| matches!(it, Failure::Exception(it) if it.contains(text));
+    let says = |text| move |it: &ScriptFailure| matches!(it, ScriptFailure::Exception(it) if it.contains(text));
     let sources = ["(function f() { f() })()", "JSON.parse('['.repeat(1e6))"];
     check(evaluator(), &sources, says("RangeError")).await;
     let sources = ["await new Promise(() => {})", "ctx.waitUntil(new Promise(() => {}))"];
@@ -84,8 +86,8 @@ async fn waiting_exceeds_the_time_limit() {
     tokio::time::pause();
     let mut holding = Box::pin(run(&pool, "await fetch('http://a.test/hang')"));
     assert_eq!(holding.as_mut().now_or_never(), None);
-    assert_eq!(run(&pool, "return 1").await, Err(Failure::Busy));
-    assert_eq!(holding.await, Err(Failure::Timeout));
+    assert_eq!(run(&pool, "return 1").await, Err(ScriptFailure::Busy));
+    assert_eq!(holding.await, Err(ScriptFailure::Timeout));
     tokio::time::resume();
     assert_eq!(run(&pool, "return 1").await.unwrap(), "1");
 }

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use futures::future::join_all;
-use isolate::{Failure, Pool, Script, WORKER_ARGUMENT};
+use isolate::{IsolatePool, Script, ScriptFailure, WORKER_ARGUMENT};
 use testkit::{matching, until};
 
 use crate::rig::{evaluator, pool, run};
@@ -68,9 +68,9 @@ async fn another_program_is_a_crash() {
     for (program, expected) in
         [("/bin/echo", "oversized frame"), ("/bin/false", "exit status: 1"), ("/", "cannot start")]
     {
-        let result = Pool::new(program.into(), evaluator()).check().await;
+        let result = IsolatePool::new(program.into(), evaluator()).check().await;
         assert!(
-            matches!(&result, Err(Failure::Crashed(it)) if it.contains(expected)),
+            matches!(&result, Err(ScriptFailure::Crashed(it)) if it.contains(expected)),
             "{result:?}"
         );
     }

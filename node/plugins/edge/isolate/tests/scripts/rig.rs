@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures::{FutureExt, TryStreamExt};
 use isolate::{
-    Binding, Body, Call, Failure, Host, HostCall, HostReply, ListedKey, Pool, Request, Response,
-    Script,
+    Binding, Body, Call, Host, HostCall, HostReply, IsolatePool, ListedKey, Request, Response,
+    Script, ScriptFailure,
 };
 use tasks::Shared;
 use tokio::sync::oneshot;
@@ -39,8 +39,8 @@ pub(crate) fn evaluator() -> Script {
     )
 }
 
-pub(crate) fn pool(script: Script) -> Pool {
-    Pool::new(env!("CARGO_BIN_EXE_isolate-worker").into(), script)
+pub(crate) fn pool(script: Script) -> IsolatePool {
+    IsolatePool::new(env!("CARGO_BIN_EXE_isolate-worker").into(), script)
 }
 
 pub(crate) fn request(method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Call {
@@ -58,11 +58,11 @@ pub(crate) fn code(code: &str) -> Call {
 
 /// Runs a call while `client` handles its response, if there is one.
 pub(crate) async fn visit<T, F: Future<Output = T>>(
-    pool: &Pool,
+    pool: &IsolatePool,
     call: Call,
     host: Host,
     client: impl FnOnce(Response) -> F,
-) -> (Result<(), Failure>, Option<T>) {
+) -> (Result<(), ScriptFailure>, Option<T>) {
     let (sender, receiver) = oneshot::channel();
     let called = pool.call(call, host, |it| drop(sender.send(it))).boxed();
     tokio::join!(called.map(|it| it.0), async { Some(client(receiver.await.ok()?).await) })
@@ -76,17 +76,21 @@ pub(crate) async fn collect(body: Body) -> Result<Vec<u8>, String> {
 }
 
 /// Returns the response to a call, with its whole body.
-pub(crate) async fn fetch(pool: &Pool, call: Call, host: Host) -> Result<Response, Failure> {
+pub(crate) async fn fetch(
+    pool: &IsolatePool,
+    call: Call,
+    host: Host,
+) -> Result<Response, ScriptFailure> {
     let read = |it: Response| async move {
         Ok(Response { body: Body::Whole(collect(it.body).await?), ..it })
     };
     let (result, response) = visit(pool, call, host, read).await;
     result?;
-    response.expect("a fetch that succeeds has responded").map_err(Failure::Exception)
+    response.expect("a fetch that succeeds has responded").map_err(ScriptFailure::Exception)
 }
 
 /// Runs code in an [`evaluator`], and returns the body of the response.
-pub(crate) async fn run(pool: &Pool, source: &str) -> Result<String, Failure> {
+pub(crate) async fn run(pool: &IsolatePool, source: &str) -> Result<String, ScriptFailure> {
     Ok(text(&fetch(pool, code(source), host().0).await?))
 }
 

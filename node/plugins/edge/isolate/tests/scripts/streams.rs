@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use isolate::{
-    BACKGROUND_CALLS_PER_PLACE, Body, Call, Chunks, Failure, OPEN_BODIES_MAX, Request, Response,
-    Script,
+    BACKGROUND_CALLS_PER_PLACE, Body, Call, Chunks, OPEN_BODIES_MAX, Request, Response, Script,
+    ScriptFailure,
 };
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -162,7 +162,7 @@ async fn the_timeout_ends_only_a_stream_that_stands_still() {
     let read = |it| chunks(it).take(60).try_concat();
     assert_eq!(visit(&pool, code(TICKS), host().0, read).await, (Ok(()), Some(Ok(vec![0; 60]))));
     let (result, response) = visit(&pool, code(TICKS), host().0, ready).await;
-    assert_eq!(result, Err(Failure::Timeout));
+    assert_eq!(result, Err(ScriptFailure::Timeout));
     collect(response.unwrap().body).await.unwrap_err();
 }
 
@@ -178,7 +178,7 @@ async fn a_stream_may_pause_for_as_long_as_its_client_waits() {
         first
     };
     let visited = visit(&pool, code(&source), host().0, read).await;
-    assert_eq!(visited, (Err(Failure::Timeout), Some(Some(Ok(vec![0])))));
+    assert_eq!(visited, (Err(ScriptFailure::Timeout), Some(Some(Ok(vec![0])))));
 }
 
 #[tokio::test]
@@ -194,7 +194,7 @@ async fn only_chunks_from_or_to_the_client_renew_the_cpu_time() {
     let call = upload(stream::repeat(Ok(vec![1])).take(50).boxed(), None);
     let count = |it| chunks(it).take(50).try_fold(0, |sum, _| ready(Ok(sum + 1)));
     assert_eq!(visit(&pool, call, host().0, count).await, (Ok(()), Some(Ok(50))));
-    assert_eq!(run(&pool, "").await, Err(Failure::Cpu));
+    assert_eq!(run(&pool, "").await, Err(ScriptFailure::Cpu));
 }
 
 #[tokio::test]
@@ -270,7 +270,7 @@ async fn a_stream_beyond_the_limit_is_refused_before_its_head_and_an_upload_wait
             open.push(responses.recv().await);
         }
         let refused = visit(&pool, code(TICKS), host().0, |it| ready(it.status)).await;
-        assert_eq!(refused, (Err(Failure::Streams), None));
+        assert_eq!(refused, (Err(ScriptFailure::Streams), None));
         let call = upload(stream::iter([Ok(b"return 2".to_vec())]).boxed(), None);
         let mut waiting = Box::pin(fetch(&pool, call, host().0));
         tokio::select! {

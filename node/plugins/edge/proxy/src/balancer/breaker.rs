@@ -13,7 +13,7 @@ pub struct BreakerPolicy {
 
 /// What a request has shown of its server.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Outcome {
+pub enum BreakerOutcome {
     /// It works.
     Success,
     /// It has taken the request, and sent an error status or no response. Other requests may work.
@@ -55,25 +55,29 @@ impl Breaker {
     pub(crate) fn end(
         &mut self,
         is_probe: bool,
-        outcome: Outcome,
+        outcome: BreakerOutcome,
         policy: BreakerPolicy,
         now: Duration,
     ) {
         let open = Self::Open { until: now + policy.open };
         *self = match (*self, is_probe, outcome) {
-            (Self::Closed { .. }, _, Outcome::Success)
-            | (Self::HalfOpen, true, Outcome::Success) => Self::CLOSED,
-            (Self::Closed { failures }, _, Outcome::RequestFailure | Outcome::Failure)
-                if policy.failures > 0 =>
-            {
+            (Self::Closed { .. }, _, BreakerOutcome::Success)
+            | (Self::HalfOpen, true, BreakerOutcome::Success) => Self::CLOSED,
+            (
+                Self::Closed { failures },
+                _,
+                BreakerOutcome::RequestFailure | BreakerOutcome::Failure,
+            ) if policy.failures > 0 => {
                 if failures + 1 < policy.failures {
                     Self::Closed { failures: failures + 1 }
                 } else {
                     open
                 }
             }
-            (Self::HalfOpen, true, Outcome::RequestFailure | Outcome::Failure) => open,
-            (Self::HalfOpen, true, Outcome::Abandoned) => Self::Open { until: now },
+            (Self::HalfOpen, true, BreakerOutcome::RequestFailure | BreakerOutcome::Failure) => {
+                open
+            }
+            (Self::HalfOpen, true, BreakerOutcome::Abandoned) => Self::Open { until: now },
             (same, ..) => same,
         };
     }
@@ -108,9 +112,9 @@ mod tests {
                 match event.to_ascii_lowercase() {
                     '.' => now += Duration::from_secs(1),
                     'p' => assert!(breaker.admits(now) && breaker.begin(), "{events}"),
-                    's' => breaker.end(is_probe, Outcome::Success, policy, now),
-                    'f' => breaker.end(is_probe, Outcome::Failure, policy, now),
-                    _ => breaker.end(is_probe, Outcome::Abandoned, policy, now),
+                    's' => breaker.end(is_probe, BreakerOutcome::Success, policy, now),
+                    'f' => breaker.end(is_probe, BreakerOutcome::Failure, policy, now),
+                    _ => breaker.end(is_probe, BreakerOutcome::Abandoned, policy, now),
                 }
             }
             assert_eq!(breaker.admits(now), admits, "{events}");

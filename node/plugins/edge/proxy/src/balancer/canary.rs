@@ -5,7 +5,7 @@ const WINDOW_REQUESTS: u64 = 100;
 
 /// How a request went.
 #[derive(Clone, Copy, Debug)]
-pub struct Sample {
+pub struct CanarySample {
     /// Whether the canary had it.
     pub is_canary: bool,
     /// Whether it has failed.
@@ -16,7 +16,7 @@ pub struct Sample {
 
 /// In what a canary is worse.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Verdict {
+pub enum CanaryVerdict {
     /// More of its requests fail.
     Errors,
     /// More are slow.
@@ -25,21 +25,25 @@ pub enum Verdict {
 
 /// The counts of the current window.
 #[derive(Debug, Default)]
-pub struct Analysis {
-    stable: Counts,
-    canary: Counts,
+pub struct CanaryAnalysis {
+    stable: WindowCounts,
+    canary: WindowCounts,
 }
 
 #[derive(Debug, Default)]
-struct Counts {
+struct WindowCounts {
     requests: u64,
     errors: u64,
     slow: u64,
 }
 
-impl Analysis {
+impl CanaryAnalysis {
     /// Counts a request. At the end of a window it says whether the canary is worse by more than so many percentage points.
-    pub fn observe(&mut self, sample: Sample, tolerance_percent: u32) -> Option<Verdict> {
+    pub fn observe(
+        &mut self,
+        sample: CanarySample,
+        tolerance_percent: u32,
+    ) -> Option<CanaryVerdict> {
         let counts = if sample.is_canary { &mut self.canary } else { &mut self.stable };
         counts.requests += 1;
         counts.errors += u64::from(sample.is_error);
@@ -53,8 +57,8 @@ impl Analysis {
                 (100 * other).div_ceil(stable.requests.max(1)) + u64::from(tolerance_percent);
             100 * own / canary.requests > allowed
         };
-        let errors = is_worse(canary.errors, stable.errors).then_some(Verdict::Errors);
-        errors.or(is_worse(canary.slow, stable.slow).then_some(Verdict::Latency))
+        let errors = is_worse(canary.errors, stable.errors).then_some(CanaryVerdict::Errors);
+        errors.or(is_worse(canary.slow, stable.slow).then_some(CanaryVerdict::Latency))
     }
 }
 
@@ -67,22 +71,22 @@ mod tests {
         // Requests, errors and slow requests of each.
         let cases = [
             ([900, 0, 0], [100, 5, 5], None),
-            ([900, 0, 0], [100, 6, 0], Some(Verdict::Errors)),
-            ([900, 0, 0], [100, 0, 6], Some(Verdict::Latency)),
+            ([900, 0, 0], [100, 6, 0], Some(CanaryVerdict::Errors)),
+            ([900, 0, 0], [100, 0, 6], Some(CanaryVerdict::Latency)),
             ([900, 450, 450], [100, 55, 55], None),
-            ([0, 0, 0], [100, 6, 0], Some(Verdict::Errors)),
+            ([0, 0, 0], [100, 6, 0], Some(CanaryVerdict::Errors)),
             ([0, 0, 0], [99, 99, 99], None),
         ];
         for (stable, canary, expected) in cases {
             let samples = |[requests, errors, slow]: [u32; 3], is_canary| {
-                (0..requests).map(move |it| Sample {
+                (0..requests).map(move |it| CanarySample {
                     is_canary,
                     is_error: it < errors,
                     is_slow: it < slow,
                 })
             };
             let (mut analysis, mut all) =
-                (Analysis::default(), samples(stable, false).chain(samples(canary, true)));
+                (CanaryAnalysis::default(), samples(stable, false).chain(samples(canary, true)));
             assert_eq!(
                 all.find_map(|it| analysis.observe(it, 5)),
                 expected,

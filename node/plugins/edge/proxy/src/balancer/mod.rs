@@ -10,7 +10,10 @@ mod budget;
 mod canary;
 mod pool;
 
-pub use breaker::{BreakerPolicy, Outcome};
+pub use breaker::{BreakerOutcome, BreakerPolicy};
 pub use budget::RetryBudget;
-pub use canary::{Analysis, Sample, Verdict};
-pub use pool::{Lease, Member, NoServer, Policy, Pool, Selection, ServerState, ServerStatus, hash};
+pub use canary::{CanaryAnalysis, CanarySample, CanaryVerdict};
+pub use pool::{
+    BalancingStrategy, NoServer, PoolMember, PoolPolicy, ServerLease, ServerPool, ServerState,
+    ServerStatus, hash,
+};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::balancer::breaker::{Breaker, BreakerPolicy, Outcome};
+use crate::balancer::breaker::{Breaker, BreakerOutcome, BreakerPolicy};
 
 /// Health checks in a row that change whether a server is up.
 const CHECKS_IN_A_ROW: u32 = 2;
@@ -15,7 +15,7 @@ const SLOW_START_MIN: f64 = 0.1;
 
 /// What holds for all servers of a pool.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Policy {
+pub struct PoolPolicy {
     /// That of their breakers.
     pub breaker: BreakerPolicy,
     /// How long a new or recovered server takes to reach its weight.
@@ -28,7 +28,7 @@ pub struct Policy {
 
 /// A server as it is configured.
 #[derive(Clone, Debug)]
-pub struct Member {
+pub struct PoolMember {
     /// Names it, also across changes of the pool.
     pub url: Arc<str>,
     /// Requests are for the servers of one version.
@@ -39,7 +39,7 @@ pub struct Member {
 
 /// How a server is chosen.
 #[derive(Clone, Copy, Debug)]
-pub enum Selection {
+pub enum BalancingStrategy {
     /// Smooth weighted round robin.
     RoundRobin,
     /// Fewest requests in flight for its weight; in turn among equals.
@@ -57,9 +57,9 @@ pub enum NoServer {
     Overloaded,
 }
 
-/// A request in flight. Give it back with [`Pool::release`].
+/// A request in flight. Give it back with [`ServerPool::release`].
 #[derive(Debug)]
-pub struct Lease {
+pub struct ServerLease {
     /// Its server.
     pub url: Arc<str>,
     id: u64,
@@ -94,16 +94,16 @@ pub struct ServerStatus {
 
 /// The servers of an upstream.
 #[derive(Debug, Default)]
-pub struct Pool {
-    policy: Policy,
-    servers: Vec<Server>,
+pub struct ServerPool {
+    policy: PoolPolicy,
+    servers: Vec<BalancedServer>,
     /// The last id of a server.
     ids: u64,
 }
 
 #[derive(Debug)]
-struct Server {
-    member: Member,
+struct BalancedServer {
+    member: PoolMember,
     id: u64,
     seed: u64,
     requests: u32,
@@ -124,15 +124,15 @@ pub fn hash(key: &[u8]) -> u64 {
     xxh3_64(key)
 }
 
-impl Pool {
+impl ServerPool {
     /// Changes the policy and the servers. Those that stay keep their state.
-    pub fn configure(&mut self, policy: Policy, members: Vec<Member>, now: Duration) {
+    pub fn configure(&mut self, policy: PoolPolicy, members: Vec<PoolMember>, now: Duration) {
         let mut before = std::mem::take(&mut self.servers);
         let started = (!before.is_empty()).then_some(now);
         for member in members {
             let known = before.iter().position(|it| it.member.url == member.url);
-            let mut server =
-                known.map_or_else(|| Server::new(&member, started), |at| before.swap_remove(at));
+            let mut server = known
+                .map_or_else(|| BalancedServer::new(&member, started), |at| before.swap_remove(at));
             if known.is_none() {
                 self.ids += 1;
                 server.id = self.ids;
@@ -144,7 +144,7 @@ impl Pool {
                 server.breaker = Breaker::CLOSED;
             }
             let is_up = server.is_up || !policy.is_checked;
-            self.servers.push(Server { member, credit: 0.0, is_up, ..server });
+            self.servers.push(BalancedServer { member, credit: 0.0, is_up, ..server });
         }
         self.policy = policy;
         self.keep_last();
@@ -158,10 +158,10 @@ impl Pool {
     pub fn lease(
         &mut self,
         version: &str,
-        selection: Selection,
+        selection: BalancingStrategy,
         excluded: &[Arc<str>],
         now: Duration,
-    ) -> Result<Lease, NoServer> {
+    ) -> Result<ServerLease, NoServer> {
         self.choose(|it| it.serves(version, excluded) && it.breaker.admits(now), selection, now)
     }
 
@@ -173,21 +173,21 @@ impl Pool {
     pub fn lease_ignoring_breakers(
         &mut self,
         version: &str,
-        selection: Selection,
+        selection: BalancingStrategy,
         excluded: &[Arc<str>],
         now: Duration,
-    ) -> Result<Lease, NoServer> {
+    ) -> Result<ServerLease, NoServer> {
         self.choose(|it| it.serves(version, excluded), selection, now)
     }
 
     fn choose(
         &mut self,
-        is_candidate: impl Fn(&Server) -> bool + Copy,
-        selection: Selection,
+        is_candidate: impl Fn(&BalancedServer) -> bool + Copy,
+        selection: BalancingStrategy,
         now: Duration,
-    ) -> Result<Lease, NoServer> {
-        let Policy { requests_max, slow_start, .. } = self.policy;
-        let score = |it: &Server| {
+    ) -> Result<ServerLease, NoServer> {
+        let PoolPolicy { requests_max, slow_start, .. } = self.policy;
+        let score = |it: &BalancedServer| {
             (is_candidate(it) && it.requests < requests_max)
                 .then(|| it.score(selection, it.weight(slow_start, now)))
         };
@@ -196,7 +196,7 @@ impl Pool {
             return Err(if is_full { NoServer::Overloaded } else { NoServer::Unavailable });
         };
         // Only the best ones take turns: a server that was busy has saved none up.
-        let (mut best, mut total) = (None::<&mut Server>, 0.0);
+        let (mut best, mut total) = (None::<&mut BalancedServer>, 0.0);
         for server in self.servers.iter_mut().filter(|it| score(it).is_some_and(|it| it >= top)) {
             let weight = server.weight(slow_start, now);
             (server.credit, total) = (server.credit + weight, total + weight);
@@ -205,7 +205,7 @@ impl Pool {
         let server = best.expect("one has the top score");
         server.credit -= total;
         server.requests += 1;
-        Ok(Lease {
+        Ok(ServerLease {
             url: Arc::clone(&server.member.url),
             id: server.id,
             is_probe: server.breaker.begin(),
@@ -213,26 +213,26 @@ impl Pool {
     }
 
     /// Notes what a request has shown, which is known before its response ends.
-    pub fn report(&mut self, lease: &mut Lease, outcome: Outcome, now: Duration) {
+    pub fn report(&mut self, lease: &mut ServerLease, outcome: BreakerOutcome, now: Duration) {
         let is_probe = std::mem::take(&mut lease.is_probe);
         if let Some(server) = self.servers.iter_mut().find(|it| it.id == lease.id) {
             server.breaker.end(is_probe, outcome, self.policy.breaker, now);
-            if is_probe && outcome == Outcome::Success {
+            if is_probe && outcome == BreakerOutcome::Success {
                 server.started = Some(now);
             }
-            if outcome != Outcome::Abandoned {
-                server.is_reachable = outcome != Outcome::Failure;
+            if outcome != BreakerOutcome::Abandoned {
+                server.is_reachable = outcome != BreakerOutcome::Failure;
             }
         }
-        if matches!(outcome, Outcome::RequestFailure | Outcome::Failure) {
+        if matches!(outcome, BreakerOutcome::RequestFailure | BreakerOutcome::Failure) {
             self.keep_last();
         }
     }
 
     /// Closes the breakers of reachable servers whose version has no other server left.
     fn keep_last(&mut self) {
-        let is_closed = |it: &Server| matches!(it.breaker, Breaker::Closed { .. });
-        let is_usable = |it: &Server| it.is_reachable && it.is_up && it.member.weight > 0;
+        let is_closed = |it: &BalancedServer| matches!(it.breaker, Breaker::Closed { .. });
+        let is_usable = |it: &BalancedServer| it.is_reachable && it.is_up && it.member.weight > 0;
         let (closed, open): (Vec<_>, Vec<_>) =
             self.servers.iter_mut().filter(|it| is_usable(it)).partition(|it| is_closed(it));
         for server in open {
@@ -243,10 +243,10 @@ impl Pool {
     }
 
     /// Ends a request.
-    pub fn release(&mut self, lease: &mut Lease) {
+    pub fn release(&mut self, lease: &mut ServerLease) {
         if lease.is_probe {
             // The next probe is due at once, whatever the time.
-            self.report(lease, Outcome::Abandoned, Duration::ZERO);
+            self.report(lease, BreakerOutcome::Abandoned, Duration::ZERO);
         }
         if let Some(server) = self.servers.iter_mut().find(|it| it.id == lease.id) {
             server.requests -= 1;
@@ -268,7 +268,7 @@ impl Pool {
 
     /// How each server stands.
     pub fn status(&self, now: Duration) -> Vec<ServerStatus> {
-        let status = |it: &Server| {
+        let status = |it: &BalancedServer| {
             let state = match it.breaker {
                 _ if it.member.weight == 0 => ServerState::Draining,
                 _ if !it.is_up => ServerState::Down,
@@ -282,8 +282,8 @@ impl Pool {
     }
 }
 
-impl Server {
-    fn new(member: &Member, started: Option<Duration>) -> Self {
+impl BalancedServer {
+    fn new(member: &PoolMember, started: Option<Duration>) -> Self {
         let (seed, breaker) = (hash(member.url.as_bytes()), Breaker::CLOSED);
         let (id, requests, credit, contrary) = Default::default();
         Self {
@@ -314,11 +314,11 @@ impl Server {
     }
 
     /// The highest one wins.
-    fn score(&self, selection: Selection, weight: f64) -> f64 {
+    fn score(&self, selection: BalancingStrategy, weight: f64) -> f64 {
         match selection {
-            Selection::RoundRobin => 0.0,
-            Selection::LeastConnections => -f64::from(self.requests) / weight,
-            Selection::Hash(key) => {
+            BalancingStrategy::RoundRobin => 0.0,
+            BalancingStrategy::LeastConnections => -f64::from(self.requests) / weight,
+            BalancingStrategy::Hash(key) => {
                 let drawn = (xxh3_64_with_seed(&key.to_le_bytes(), self.seed) >> 32) as u32;
                 -weight / ((f64::from(drawn) + 0.5) / 2_f64.powi(32)).ln()
             }
@@ -330,7 +330,7 @@ impl Server {
 mod tests {
     use super::*;
 
-    const POLICY: Policy = Policy {
+    const POLICY: PoolPolicy = PoolPolicy {
         breaker: BreakerPolicy { failures: 1, open: Duration::from_secs(10) },
         slow_start: Duration::from_secs(10),
         requests_max: 4,
@@ -338,8 +338,8 @@ mod tests {
     };
 
     /// Servers `a`, `b` and so on.
-    fn members(weights: &[u32]) -> Vec<Member> {
-        let member = |(weight, url): (&u32, char)| Member {
+    fn members(weights: &[u32]) -> Vec<PoolMember> {
+        let member = |(weight, url): (&u32, char)| PoolMember {
             url: url.to_string().into(),
             version: String::new(),
             weight: *weight,
@@ -347,14 +347,19 @@ mod tests {
         weights.iter().zip('a'..='z').map(member).collect()
     }
 
-    fn pool(weights: &[u32]) -> Pool {
-        let mut pool = Pool::default();
+    fn pool(weights: &[u32]) -> ServerPool {
+        let mut pool = ServerPool::default();
         pool.configure(POLICY, members(weights), Duration::ZERO);
         pool
     }
 
     /// The servers of some requests, each of which ends before the next.
-    fn picks(pool: &mut Pool, selection: fn(u64) -> Selection, count: u64, seconds: u64) -> String {
+    fn picks(
+        pool: &mut ServerPool,
+        selection: fn(u64) -> BalancingStrategy,
+        count: u64,
+        seconds: u64,
+    ) -> String {
         let now = Duration::from_secs(seconds);
         let pick = |at| {
             let mut lease = pool.lease("", selection(at), &[], now).ok()?;
@@ -369,15 +374,21 @@ mod tests {
         let cases: [(&[u32], &str); 4] =
             [(&[1, 1, 1], "abcabca"), (&[5, 1, 1], "aabacaa"), (&[0, 1], "bbbbbbb"), (&[0], "")];
         for (weights, expected) in cases {
-            assert_eq!(picks(&mut pool(weights), |_| Selection::RoundRobin, 7, 0), expected);
-            assert_eq!(picks(&mut pool(weights), |_| Selection::LeastConnections, 7, 0), expected);
+            assert_eq!(
+                picks(&mut pool(weights), |_| BalancingStrategy::RoundRobin, 7, 0),
+                expected
+            );
+            assert_eq!(
+                picks(&mut pool(weights), |_| BalancingStrategy::LeastConnections, 7, 0),
+                expected
+            );
         }
     }
 
     #[test]
     fn the_least_busy_server_is_chosen_until_all_are_full() {
         let mut pool = pool(&[1, 2]);
-        let mut lease = || pool.lease("", Selection::LeastConnections, &[], Duration::ZERO);
+        let mut lease = || pool.lease("", BalancingStrategy::LeastConnections, &[], Duration::ZERO);
         let held: String = (0..8).map(|_| lease().unwrap().url.to_string()).collect();
         assert_eq!((&*held, lease().unwrap_err()), ("bababbaa", NoServer::Overloaded));
     }
@@ -385,23 +396,24 @@ mod tests {
     #[test]
     fn a_server_that_was_busy_makes_up_no_turns() {
         let mut pool = pool(&[1, 1]);
-        let mut held = pool.lease("", Selection::LeastConnections, &[], Duration::ZERO).unwrap();
-        assert_eq!(picks(&mut pool, |_| Selection::LeastConnections, 4, 0), "bbbb");
+        let mut held =
+            pool.lease("", BalancingStrategy::LeastConnections, &[], Duration::ZERO).unwrap();
+        assert_eq!(picks(&mut pool, |_| BalancingStrategy::LeastConnections, 4, 0), "bbbb");
         pool.release(&mut held);
-        assert_eq!(picks(&mut pool, |_| Selection::LeastConnections, 4, 0), "baba");
+        assert_eq!(picks(&mut pool, |_| BalancingStrategy::LeastConnections, 4, 0), "baba");
     }
 
     #[test]
     fn a_server_that_goes_moves_only_its_own_keys() {
-        let [all, fewer] =
-            [[1, 1, 2], [1, 0, 2]].map(|it| picks(&mut pool(&it), Selection::Hash, 4_000, 0));
+        let [all, fewer] = [[1, 1, 2], [1, 0, 2]]
+            .map(|it| picks(&mut pool(&it), BalancingStrategy::Hash, 4_000, 0));
         assert!((1_850..2_150).contains(&all.matches('c').count()));
         assert!(all.chars().zip(fewer.chars()).all(|(old, new)| old == new || old == 'b'));
     }
 
     #[test]
     fn failed_requests_take_a_server_out_only_while_another_one_is_left() {
-        use Outcome::{Failure, RequestFailure, Success};
+        use BreakerOutcome::{Failure, RequestFailure, Success};
         for (outcomes, expected) in [
             ([RequestFailure, Success], "bb"),
             ([RequestFailure, RequestFailure], "ab"),
@@ -412,36 +424,42 @@ mod tests {
             let (mut pool, now) = (pool(&[1, 1]), Duration::ZERO);
             for (other, outcome) in ["b", "a"].into_iter().zip(outcomes) {
                 let mut lease =
-                    pool.lease("", Selection::RoundRobin, &[other.into()], now).unwrap();
+                    pool.lease("", BalancingStrategy::RoundRobin, &[other.into()], now).unwrap();
                 pool.report(&mut lease, outcome, now);
             }
-            assert_eq!(picks(&mut pool, |_| Selection::RoundRobin, 2, 0), expected, "{outcomes:?}");
+            assert_eq!(
+                picks(&mut pool, |_| BalancingStrategy::RoundRobin, 2, 0),
+                expected,
+                "{outcomes:?}"
+            );
         }
     }
 
     #[test]
     fn an_early_probe_keeps_no_request_out_and_closes_the_breaker() {
         let (mut pool, now) = (pool(&[1, 0]), Duration::ZERO);
-        let lease = |pool: &mut Pool| {
-            pool.lease_ignoring_breakers("", Selection::RoundRobin, &[], now).unwrap()
+        let lease = |pool: &mut ServerPool| {
+            pool.lease_ignoring_breakers("", BalancingStrategy::RoundRobin, &[], now).unwrap()
         };
-        for (outcome, expected) in
-            [(Outcome::Failure, ""), (Outcome::Failure, ""), (Outcome::Success, "aa")]
-        {
+        for (outcome, expected) in [
+            (BreakerOutcome::Failure, ""),
+            (BreakerOutcome::Failure, ""),
+            (BreakerOutcome::Success, "aa"),
+        ] {
             for mut held in [lease(&mut pool), lease(&mut pool)] {
                 assert_eq!(&*held.url, "a");
                 pool.report(&mut held, outcome, now);
                 pool.release(&mut held);
             }
-            assert_eq!(picks(&mut pool, |_| Selection::RoundRobin, 2, 0), expected);
+            assert_eq!(picks(&mut pool, |_| BalancingStrategy::RoundRobin, 2, 0), expected);
         }
     }
 
     #[test]
     fn a_failed_server_is_left_out_and_comes_back_slowly() {
         let (mut pool, at) = (pool(&[1, 1]), Duration::from_secs);
-        let share = |pool: &mut Pool, now| {
-            picks(pool, |_| Selection::RoundRobin, 330, now).matches('a').count()
+        let share = |pool: &mut ServerPool, now| {
+            picks(pool, |_| BalancingStrategy::RoundRobin, 330, now).matches('a').count()
         };
         for (has_passed, expected) in
             [(false, 165), (true, 165), (false, 165), (false, 0), (true, 0), (true, 30)]
@@ -451,8 +469,9 @@ mod tests {
         }
         assert_eq!([share(&mut pool, 5), share(&mut pool, 10)], [110, 165]);
 
-        let mut lease = pool.lease("", Selection::RoundRobin, &["b".into()], at(10)).unwrap();
-        pool.report(&mut lease, Outcome::Failure, at(10));
+        let mut lease =
+            pool.lease("", BalancingStrategy::RoundRobin, &["b".into()], at(10)).unwrap();
+        pool.report(&mut lease, BreakerOutcome::Failure, at(10));
         pool.configure(POLICY, members(&[2, 1]), at(11));
         let status = pool.status(at(11)).remove(0);
         assert_eq!(

@@ -7,6 +7,7 @@ pub mod cache;
 pub mod rules;
 
 pub use cache::{
-    Body, BodyError, Cache, Counts, Disk, LocalOnly, Lookup, Origin, OriginError, Purge,
-    SecondTier, Setup, Traffic, WholeResponse, body, empty,
+    Body, BodyError, CacheOutcome, CacheStats, DiskTierConfig, HttpCache, HttpCacheConfig,
+    LocalOnly, Origin, OriginError, Purge, SecondTier, SecondTierLookup, WholeResponse, body,
+    empty,
 };

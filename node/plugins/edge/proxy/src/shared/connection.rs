@@ -15,8 +15,8 @@ use redis::{Cmd, ErrorKind, FromRedisValue, RedisError};
 use rustls::crypto::ring::default_provider;
 use tasks::{NodeContext, Shared};
 
-use super::settings::Server;
-use super::topology::{Transport, health_check, within};
+use super::settings::SharedCacheServer;
+use super::topology::{RedisTransport, health_check, within};
 
 /// Failed commands in a row that open the circuit breaker: the connection is closed, and nothing is sent.
 const FAILURES_MAX: u32 = 3;
@@ -26,14 +26,14 @@ const CHECK_PERIOD: Duration = Duration::from_secs(1);
 
 /// One connection, which all requests of a node share.
 pub(super) struct Connection {
-    server: Server,
+    server: SharedCacheServer,
     /// None while the circuit breaker is open.
     link: Shared<Option<Link>>,
     errors: AtomicU64,
 }
 
 struct Link {
-    connection: Transport,
+    connection: RedisTransport,
     /// Failed commands in a row.
     failures: u32,
     /// Whether an error was logged. A full server would fill the log too.
@@ -42,7 +42,7 @@ struct Link {
 
 impl Connection {
     /// Not connected yet: see [`Connection::maintain`].
-    pub(super) fn new(server: Server) -> Self {
+    pub(super) fn new(server: SharedCacheServer) -> Self {
         // The crate takes the provider of the process for TLS. This fails if there is one already.
         default_provider().install_default().ok();
         Self { server, link: Shared::new(None), errors: AtomicU64::new(0) }

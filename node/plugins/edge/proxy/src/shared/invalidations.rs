@@ -15,7 +15,7 @@ use crate::http_cache::Purge;
 const BUCKETS: usize = 1 << u16::BITS;
 
 /// What is invalid.
-pub struct Invalidations {
+pub struct KnownInvalidations {
     /// The last purge that is known. None before the log is followed.
     position: Option<Offset>,
     /// Entries from before this position are invalid: all was purged, or earlier purges are not known.
@@ -26,7 +26,7 @@ pub struct Invalidations {
     changed_ms: Vec<u64>,
 }
 
-impl Invalidations {
+impl KnownInvalidations {
     /// Knows of no purge yet.
     #[expect(clippy::new_without_default, reason = "nothing needs a default")]
     pub fn new() -> Self {

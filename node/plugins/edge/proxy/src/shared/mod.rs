@@ -7,5 +7,5 @@ pub mod slot;
 mod tier;
 mod topology;
 
-pub(crate) use settings::{SECTION, Server};
+pub(crate) use settings::{SECTION, SharedCacheServer};
 pub(crate) use tier::{SharedCache, SharedCounts};

@@ -19,7 +19,7 @@ const TIMEOUT_MS: u32 = 100;
 const TIMEOUTS_MS: RangeInclusive<u32> = 1..=10_000;
 
 /// The Redis or Valkey server. `Debug` shows no password.
-pub struct Server {
+pub struct SharedCacheServer {
     /// With sentinels, its host is the name by which they know the primary.
     pub(super) info: ConnectionInfo,
     /// Further nodes of its Redis Cluster.
@@ -40,7 +40,7 @@ struct Written {
     timeout_ms: Option<u32>,
 }
 
-impl Server {
+impl SharedCacheServer {
     /// Reads the section. None if it names no server.
     ///
     /// # Errors
@@ -92,7 +92,7 @@ fn parse(setting: &str, url: &str) -> Result<ConnectionInfo, SettingError> {
         .set_tcp_settings(TcpSettings::default().set_nodelay(true)))
 }
 
-impl fmt::Debug for Server {
+impl fmt::Debug for SharedCacheServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.info.addr())
     }

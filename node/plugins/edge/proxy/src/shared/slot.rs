@@ -11,31 +11,34 @@ use ring::hmac;
 const NAME_BYTES: usize = 16;
 
 /// Derives the slots of one cluster secret.
-pub struct Slots(hmac::Key);
+pub struct SlotDeriver(hmac::Key);
 
 /// The place of one entry.
-pub struct Slot {
+pub struct CacheSlot {
     /// Its key on the server.
     pub name: String,
     key: LessSafeKey,
 }
 
-impl Slots {
+impl SlotDeriver {
     /// The slots of a cluster secret.
     pub fn of(secret: &Secret) -> Self {
         Self(hmac::Key::new(hmac::HMAC_SHA512, &secret.derive("shared cache")))
     }
 
     /// The slot of a label, which the server does not learn.
-    pub fn get(&self, label: &str) -> Slot {
+    pub fn get(&self, label: &str) -> CacheSlot {
         let digest = hmac::sign(&self.0, label.as_bytes());
         let (key, rest) = digest.as_ref().split_at(CHACHA20_POLY1305.key_len());
         let key = UnboundKey::new(&CHACHA20_POLY1305, key).expect("it has the length of a key");
-        Slot { name: format!("roost:{}", hex(&rest[..NAME_BYTES])), key: LessSafeKey::new(key) }
+        CacheSlot {
+            name: format!("roost:{}", hex(&rest[..NAME_BYTES])),
+            key: LessSafeKey::new(key),
+        }
     }
 }
 
-impl Slot {
+impl CacheSlot {
     /// Encrypts and authenticates a value.
     pub fn seal(&self, mut value: Vec<u8>) -> Vec<u8> {
         let mut random = [0; NONCE_LEN];

@@ -21,13 +21,13 @@ use tasks::Shared;
 use tokio::sync::Semaphore;
 
 use super::connection::Connection;
-use super::invalidations::Invalidations;
-use super::settings::Server;
-use super::slot::{Slot, Slots};
+use super::invalidations::KnownInvalidations;
+use super::settings::SharedCacheServer;
+use super::slot::{CacheSlot, SlotDeriver};
 use crate::http_cache::rules::freshness::Exchange;
 use crate::http_cache::rules::tags::tags;
-use crate::http_cache::rules::vary::Selection;
-use crate::http_cache::{Lookup, SecondTier, WholeResponse};
+use crate::http_cache::rules::vary::VarySelection;
+use crate::http_cache::{SecondTier, SecondTierLookup, WholeResponse};
 
 /// Longest body of an entry, in bytes. A longer one would hold up the other commands of the connection.
 const BODY_BYTES_MAX: usize = 1 << 20;
@@ -44,10 +44,10 @@ const CLOCK_SKEW_MS_MAX: u64 = 2_000;
 /// The shared cache, as one node uses it.
 pub(crate) struct SharedCache {
     /// The follower of the purge log keeps them current.
-    pub(crate) invalidations: Shared<Invalidations>,
+    pub(crate) invalidations: Shared<KnownInvalidations>,
     client: Client,
     connection: Arc<Connection>,
-    slots: Slots,
+    slots: SlotDeriver,
     writers: Semaphore,
     hits: AtomicU64,
     misses: AtomicU64,
@@ -85,7 +85,7 @@ struct Record {
 }
 
 /// What is in a slot, for one request.
-enum Content {
+enum SlotContent {
     /// Nothing that is valid.
     Nothing,
     Response(Box<WholeResponse>),
@@ -94,7 +94,7 @@ enum Content {
 }
 
 /// A request that has missed the cache of its node.
-struct Wanted {
+struct MissedRequest {
     address: Arc<str>,
     request: HeaderMap,
     /// Of the purge log, before the look-up.
@@ -106,8 +106,8 @@ impl SecondTier for SharedCache {
         self: Arc<Self>,
         address: Arc<str>,
         request: HeaderMap,
-    ) -> BoxFuture<'static, Lookup> {
-        self.find(address, request).map(|it| it.unwrap_or(Lookup::Unavailable)).boxed()
+    ) -> BoxFuture<'static, SecondTierLookup> {
+        self.find(address, request).map(|it| it.unwrap_or(SecondTierLookup::Unavailable)).boxed()
     }
 
     fn invalidate(self: Arc<Self>, address: &str) -> BoxFuture<'static, ()> {
@@ -119,7 +119,7 @@ impl SecondTier for SharedCache {
 
 impl SharedCache {
     /// Begins to connect in the background. Call it within a runtime.
-    pub(crate) fn open(server: Server, secret: &Secret, client: &Client) -> Self {
+    pub(crate) fn open(server: SharedCacheServer, secret: &Secret, client: &Client) -> Self {
         let connection = Arc::new(Connection::new(server));
         let (kept, context) = (Arc::clone(&connection), client.router().peers().context().clone());
         client
@@ -127,10 +127,10 @@ impl SharedCache {
             .keep("cache.shared", move || Arc::clone(&kept).maintain(context.clone()));
         let (hits, misses, writes) = Default::default();
         Self {
-            invalidations: Shared::new(Invalidations::new()),
+            invalidations: Shared::new(KnownInvalidations::new()),
             client: client.clone(),
             connection,
-            slots: Slots::of(secret),
+            slots: SlotDeriver::of(secret),
             writers: Semaphore::new(WRITES_MAX),
             hits,
             misses,
@@ -147,31 +147,42 @@ impl SharedCache {
     }
 
     /// None while the server does not answer, or the purge log is not known.
-    async fn find(self: Arc<Self>, address: Arc<str>, request: HeaderMap) -> Option<Lookup> {
+    async fn find(
+        self: Arc<Self>,
+        address: Arc<str>,
+        request: HeaderMap,
+    ) -> Option<SecondTierLookup> {
         let position = self.invalidations.with(|it| it.position())?;
-        let wanted = Wanted { address, request, position };
+        let wanted = MissedRequest { address, request, position };
         let mut slot = self.primary(&wanted.address);
         let mut content = self.read(&slot, &wanted).await?;
-        if let Content::OtherVariant(label) = &content {
+        if let SlotContent::OtherVariant(label) = &content {
             slot = self.slots.get(label);
             content = self.read(&slot, &wanted).await?;
         }
-        if let Content::Response(response) = content {
+        if let SlotContent::Response(response) = content {
             self.hits.fetch_add(1, Ordering::Relaxed);
-            return Some(Lookup::Hit(response));
+            return Some(SecondTierLookup::Hit(response));
         }
         self.misses.fetch_add(1, Ordering::Relaxed);
-        Some(Lookup::Miss(Box::new(|response| self.write(slot, wanted, response).boxed())))
+        Some(SecondTierLookup::Miss(Box::new(|response| {
+            self.write(slot, wanted, response).boxed()
+        })))
     }
 
-    async fn read(&self, slot: &Slot, wanted: &Wanted) -> Option<Content> {
+    async fn read(&self, slot: &CacheSlot, wanted: &MissedRequest) -> Option<SlotContent> {
         let sealed: Option<Vec<u8>> = self.connection.run(&Cmd::get(&slot.name)).await?;
         let record = sealed.and_then(|mut it| Record::decode(slot.open(&mut it)?).ok());
-        Some(record.and_then(|it| self.check(it, slot, wanted)).unwrap_or(Content::Nothing))
+        Some(record.and_then(|it| self.check(it, slot, wanted)).unwrap_or(SlotContent::Nothing))
     }
 
     /// None if the entry is stale, purged or changed.
-    fn check(&self, record: Record, slot: &Slot, wanted: &Wanted) -> Option<Content> {
+    fn check(
+        &self,
+        record: Record,
+        slot: &CacheSlot,
+        wanted: &MissedRequest,
+    ) -> Option<SlotContent> {
         let Record { position, sent_ms, received_ms, until_ms, .. } = record;
         let head = Response::builder().status(record.status);
         let head = record.headers.into_iter().fold(head, |head, (name, it)| head.header(name, it));
@@ -186,15 +197,20 @@ impl SharedCache {
         }
         let variant = variant(&wanted.request, &head.headers);
         if variant != record.variant {
-            return Some(Content::OtherVariant(format!("{} {sent_ms} {variant}", slot.name)));
+            return Some(SlotContent::OtherVariant(format!("{} {sent_ms} {variant}", slot.name)));
         }
         let [sent_at, received_at] =
             [sent_ms, received_ms].map(|it| UNIX_EPOCH + Duration::from_millis(it));
         let (exchange, body) = (Exchange { sent_at, received_at }, record.body.into());
-        Some(Content::Response(Box::new(WholeResponse { head, exchange, body })))
+        Some(SlotContent::Response(Box::new(WholeResponse { head, exchange, body })))
     }
 
-    async fn write(self: Arc<Self>, slot: Slot, wanted: Wanted, response: WholeResponse) {
+    async fn write(
+        self: Arc<Self>,
+        slot: CacheSlot,
+        wanted: MissedRequest,
+        response: WholeResponse,
+    ) {
         let Ok(_permit) = self.writers.try_acquire() else { return };
         let Some(record) = Record::of(&response, &wanted) else { return };
         let ttl_ms = record.until_ms.saturating_sub(ms(world::wall())).min(TTL_MS_MAX);
@@ -212,7 +228,7 @@ impl SharedCache {
     }
 
     /// The slot of the primary entry of an address.
-    fn primary(&self, address: &str) -> Slot {
+    fn primary(&self, address: &str) -> CacheSlot {
         // A cluster that is restored, or founded again with the same secret, has another purge log. The random id of the
         // oldest node's disk tells such clusters apart.
         let roster = self.client.router().roster();
@@ -223,7 +239,7 @@ impl SharedCache {
 
 impl Record {
     /// None if the response is too long, or never fresh.
-    fn of(response: &WholeResponse, wanted: &Wanted) -> Option<Self> {
+    fn of(response: &WholeResponse, wanted: &MissedRequest) -> Option<Self> {
         let WholeResponse { head, exchange, body } = response;
         let until = response.fresh_until().filter(|_| body.len() <= BODY_BYTES_MAX)?;
         let headers =
@@ -243,7 +259,7 @@ impl Record {
 
 /// The values of the request headers that a response depends on. It is only compared, never parsed.
 fn variant(request: &HeaderMap, response: &HeaderMap) -> String {
-    format!("{:?}", Selection::of(request, response))
+    format!("{:?}", VarySelection::of(request, response))
 }
 
 /// Milliseconds since 1970.

@@ -12,7 +12,7 @@ use redis::{
 };
 use tokio::time::timeout;
 
-use super::settings::Server;
+use super::settings::SharedCacheServer;
 
 /// Timeout for connecting, with TLS and authentication.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,12 +25,12 @@ const PROBES: u32 = 16;
 
 /// An open connection. Clones share it.
 #[derive(Clone)]
-pub(super) enum Transport {
+pub(super) enum RedisTransport {
     Cluster(ClusterConnection),
     Single(MultiplexedConnection),
 }
 
-impl Transport {
+impl RedisTransport {
     pub(super) async fn query<T: FromRedisValue>(&mut self, command: &Cmd) -> RedisResult<T> {
         match self {
             Self::Cluster(it) => command.query_async(it).await,
@@ -39,9 +39,9 @@ impl Transport {
     }
 }
 
-impl Server {
+impl SharedCacheServer {
     /// Connects to servers that take writes. Sentinels are asked in their order.
-    pub(super) async fn connect(&self) -> RedisResult<Transport> {
+    pub(super) async fn connect(&self) -> RedisResult<RedisTransport> {
         let Some((last, others)) = self.sentinels.split_last() else {
             return self.checked(self.open_direct().await?).await;
         };
@@ -53,11 +53,11 @@ impl Server {
         self.connect_by(last).await
     }
 
-    async fn open_direct(&self) -> RedisResult<Transport> {
+    async fn open_direct(&self) -> RedisResult<RedisTransport> {
         if self.cluster.is_empty() {
             let mut single = open(self.info.clone()).await?;
             if !self.redirects(&mut single).await? {
-                return Ok(Transport::Single(single));
+                return Ok(RedisTransport::Single(single));
             }
         }
         let mut seeds = self.cluster.clone();
@@ -68,7 +68,7 @@ impl Server {
             .tcp_settings(TcpSettings::default().set_nodelay(true))
             .build()?;
         let connecting = Box::pin(client.get_async_connection());
-        within(CONNECT_TIMEOUT, connecting).await.map(Transport::Cluster)
+        within(CONNECT_TIMEOUT, connecting).await.map(RedisTransport::Cluster)
     }
 
     /// Tells whether a server is a node of a cluster that leaves routing to its clients.
@@ -83,7 +83,7 @@ impl Server {
         Ok(false)
     }
 
-    async fn connect_by(&self, sentinel: &ConnectionInfo) -> RedisResult<Transport> {
+    async fn connect_by(&self, sentinel: &ConnectionInfo) -> RedisResult<RedisTransport> {
         let unknown = || RedisError::from((ErrorKind::Client, "Sentinel knows no such primary"));
         let mut address = self.info.addr().clone();
         let (ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. }) =
@@ -96,10 +96,10 @@ impl Server {
         let primary: Option<(String, u16)> =
             within(self.timeout, question.query_async(&mut sentinel)).await?;
         (*host, *port) = primary.ok_or_else(unknown)?;
-        self.checked(Transport::Single(open(self.info.clone().set_addr(address)).await?)).await
+        self.checked(RedisTransport::Single(open(self.info.clone().set_addr(address)).await?)).await
     }
 
-    async fn checked(&self, mut transport: Transport) -> RedisResult<Transport> {
+    async fn checked(&self, mut transport: RedisTransport) -> RedisResult<RedisTransport> {
         within(self.timeout, transport.query::<()>(&health_check())).await?;
         Ok(transport)
     }

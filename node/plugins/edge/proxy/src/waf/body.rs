@@ -1,7 +1,6 @@
 //! The body parsers, and the limits that bound the work for one request.
 
-use zentinel_modsec::variables::Collection as _;
-use zentinel_modsec::variables::RequestData;
+use zentinel_modsec::variables::{Collection as _, RequestData};
 
 use crate::waf::{json, multipart, xml};
 
@@ -18,9 +17,9 @@ const DOCUMENT_ARGUMENTS_MAX: usize = 32 * 1024;
 pub(crate) const ARGUMENT_BYTES_MAX: usize = 2 * BODY_BYTES_MAX;
 
 /// A request that is malformed, ambiguous or above a limit.
-pub(crate) struct Unparsable;
+pub(crate) struct UnparsableRequest;
 
-pub(crate) enum Format {
+pub(crate) enum BodyFormat {
     Form,
     Json,
     Multipart,
@@ -30,7 +29,7 @@ pub(crate) enum Format {
 
 /// Tells whether bodies of this `Content-Type` are inspected: JSON, forms, multipart forms, XML, text, or none given.
 pub fn inspects_body(content_type: Option<&str>) -> bool {
-    Format::of(content_type.unwrap_or_default()).is_some()
+    BodyFormat::of(content_type.unwrap_or_default()).is_some()
 }
 
 /// Adds the body and its arguments to the variables.
@@ -38,14 +37,14 @@ pub(crate) fn parse(
     data: &mut RequestData,
     body: &[u8],
     free_text: &[String],
-) -> Result<(), Unparsable> {
+) -> Result<(), UnparsableRequest> {
     let content_type = match data.headers.get("content-type").as_deref() {
         None => String::new(),
         Some([one]) => (*one).to_owned(),
-        Some(_) => return Err(Unparsable),
+        Some(_) => return Err(UnparsableRequest),
     };
     require(body.len() <= BODY_BYTES_MAX)?;
-    let format = Format::of(&content_type).filter(|_| !body.is_empty());
+    let format = BodyFormat::of(&content_type).filter(|_| !body.is_empty());
     let text = String::from_utf8_lossy(body);
     let parsed = format.map_or(Ok(()), |it| it.parse(data, &content_type, &text, free_text));
 
@@ -56,7 +55,7 @@ pub(crate) fn parse(
     if arguments.len() > count_max || bytes > ARGUMENT_BYTES_MAX {
         data.args_get.clear();
         data.args_post.clear();
-        return Err(Unparsable);
+        return Err(UnparsableRequest);
     }
     parsed
 }
@@ -74,11 +73,11 @@ pub(crate) fn redact_form(form: &str, free_text: &[String]) -> String {
     pairs.collect::<Vec<_>>().join("&")
 }
 
-pub(crate) fn require(condition: bool) -> Result<(), Unparsable> {
-    condition.then_some(()).ok_or(Unparsable)
+pub(crate) fn require(condition: bool) -> Result<(), UnparsableRequest> {
+    condition.then_some(()).ok_or(UnparsableRequest)
 }
 
-impl Format {
+impl BodyFormat {
     pub(crate) fn of(content_type: &str) -> Option<Self> {
         let lowercase = content_type.trim().to_ascii_lowercase();
         let media = lowercase.split([';', ',', ' ', '\t']).next().unwrap_or_default();
@@ -107,7 +106,7 @@ impl Format {
         content_type: &str,
         text: &str,
         free_text: &[String],
-    ) -> Result<(), Unparsable> {
+    ) -> Result<(), UnparsableRequest> {
         match self {
             Self::Form => {
                 data.body_processor = "URLENCODED".into();

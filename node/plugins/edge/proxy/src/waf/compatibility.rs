@@ -18,10 +18,10 @@ static TOKEN: LazyLock<regex::Regex> = LazyLock::new(|| {
 });
 
 /// The operator `@rx` as CRS expects it: on bytes, and with a dot that matches line breaks.
-struct Pattern(Regex);
+struct RegexOperator(Regex);
 
 /// A detector of libinjection. The engine has heuristics instead, which take much English prose for SQL.
-struct Detector(fn(&[u8]) -> bool);
+struct InjectionDetector(fn(&[u8]) -> bool);
 
 /// The transformation `urlDecodeUni`, which also decodes plus signs and full-width ASCII.
 struct UrlDecode;
@@ -41,16 +41,18 @@ pub(crate) fn adapt(rule: &CompiledRule) -> CompiledRule {
 
     let spec = &rule.operator_spec;
     if spec.name == OperatorName::DetectSqli {
-        rule.operator = Arc::new(Detector(|it| libinjectionrs::detect_sqli(it).is_injection()));
+        rule.operator =
+            Arc::new(InjectionDetector(|it| libinjectionrs::detect_sqli(it).is_injection()));
     } else if spec.name == OperatorName::DetectXss {
-        rule.operator = Arc::new(Detector(|it| libinjectionrs::detect_xss(it).is_injection()));
+        rule.operator =
+            Arc::new(InjectionDetector(|it| libinjectionrs::detect_xss(it).is_injection()));
     } else if spec.name == OperatorName::Rx && !spec.argument.contains("%{") {
         let mut builder = RegexBuilder::new(&from_pcre(&spec.argument));
         let Ok(regex) = builder.unicode(false).dot_matches_new_line(true).build() else {
             tracing::warn!(rule = rule.id, "WAF rule has an unsupported pattern and is skipped");
             return rule;
         };
-        rule.operator = Arc::new(Pattern(regex));
+        rule.operator = Arc::new(RegexOperator(regex));
     }
     // The engine drops the negation of a pattern that it cannot parse, which includes those with macros.
     rule.operator_negated = spec.negated;
@@ -103,7 +105,7 @@ fn from_pcre(pattern: &str) -> String {
     translated
 }
 
-impl Operator for Pattern {
+impl Operator for RegexOperator {
     fn execute(&self, value: &str) -> OperatorResult {
         let Some(captures) = self.0.captures(value.as_bytes()) else {
             return OperatorResult::no_match();
@@ -119,7 +121,7 @@ impl Operator for Pattern {
     }
 }
 
-impl Operator for Detector {
+impl Operator for InjectionDetector {
     fn execute(&self, value: &str) -> OperatorResult {
         OperatorResult { matched: self.0(value.as_bytes()), ..OperatorResult::default() }
     }

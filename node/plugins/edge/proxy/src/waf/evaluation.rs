@@ -19,13 +19,13 @@ use zentinel_modsec::variables::{
 
 use crate::waf::compatibility;
 use crate::waf::request::Variables;
-use crate::waf::rules::Finding;
+use crate::waf::rules::RuleSetFinding;
 
 /// The ids of the rules that compare the anomaly score with the threshold.
 const BLOCKING_EVALUATION: std::ops::Range<u32> = 949_000..950_000;
 
 /// The state of one inspection.
-pub(crate) struct Evaluation<'a> {
+pub(crate) struct RuleEvaluation<'a> {
     request: &'a RequestData,
     document: &'a RequestData,
     rules_off: &'a [u32],
@@ -37,7 +37,7 @@ pub(crate) struct Evaluation<'a> {
     is_attack: bool,
 }
 
-impl<'a> Evaluation<'a> {
+impl<'a> RuleEvaluation<'a> {
     pub(crate) fn new(variables: &'a Variables, rules_off: &'a [u32]) -> Self {
         Self {
             request: &variables.request,
@@ -77,9 +77,9 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    pub(crate) fn finish(self) -> Finding {
+    pub(crate) fn finish(self) -> RuleSetFinding {
         let rules = self.detections.into_iter().filter(|it| !BLOCKING_EVALUATION.contains(it));
-        Finding { is_attack: self.is_attack, rules: rules.collect() }
+        RuleSetFinding { is_attack: self.is_attack, rules: rules.collect() }
     }
 
     fn mode(&self) -> RuleEngineMode {

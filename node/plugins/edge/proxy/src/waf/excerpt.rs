@@ -2,7 +2,7 @@
 
 use memchr::memmem::find;
 
-use crate::waf::body::{BODY_BYTES_MAX, Format};
+use crate::waf::body::{BODY_BYTES_MAX, BodyFormat};
 use crate::waf::multipart::{HEAD_END, delimiter, disposition};
 
 /// Bytes that are scanned at a time. It bounds the memory above [`BODY_BYTES_MAX`].
@@ -14,7 +14,7 @@ pub struct Excerpt {
     bytes: Vec<u8>,
     /// What separates the parts, if the body is a multipart form.
     delimiter: Option<String>,
-    section: Section,
+    section: MultipartSection,
     /// Where the current section begins.
     start: usize,
     /// Where the search for its end goes on.
@@ -22,7 +22,7 @@ pub struct Excerpt {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Section {
+enum MultipartSection {
     Field,
     File,
     Head,
@@ -31,9 +31,15 @@ enum Section {
 impl Excerpt {
     /// Begins a body of this `Content-Type`.
     pub fn new(content_type: &str) -> Self {
-        let is_form = matches!(Format::of(content_type), Some(Format::Multipart));
+        let is_form = matches!(BodyFormat::of(content_type), Some(BodyFormat::Multipart));
         let delimiter = delimiter(content_type).filter(|_| is_form);
-        Self { bytes: Vec::new(), delimiter, section: Section::Field, start: 0, searched: 0 }
+        Self {
+            bytes: Vec::new(),
+            delimiter,
+            section: MultipartSection::Field,
+            start: 0,
+            searched: 0,
+        }
     }
 
     /// Adds the next piece of the body, unless the excerpt is too long already.
@@ -60,11 +66,12 @@ impl Excerpt {
     /// Scans the current section, and tells whether it has ended.
     fn next_section(&mut self) -> bool {
         let Some(delimiter) = &self.delimiter else { return false };
-        let mark = if self.section == Section::Head { HEAD_END } else { delimiter.as_str() };
+        let mark =
+            if self.section == MultipartSection::Head { HEAD_END } else { delimiter.as_str() };
         let rest = &self.bytes[self.searched..];
         let found = find(rest, mark.as_bytes());
         self.searched += found.unwrap_or(rest.len().saturating_sub(mark.len()));
-        if self.section == Section::File {
+        if self.section == MultipartSection::File {
             // The parser checks the line break in front of the delimiter.
             let end = self.searched.saturating_sub("\r\n".len()).max(self.start);
             self.bytes.drain(self.start..end);
@@ -75,9 +82,11 @@ impl Excerpt {
         }
         let text = String::from_utf8_lossy(&self.bytes[self.start..self.searched]);
         self.section = match self.section {
-            Section::Field | Section::File => Section::Head,
-            Section::Head if disposition(&text).is_some_and(|it| it.1.is_some()) => Section::File,
-            Section::Head => Section::Field,
+            MultipartSection::Field | MultipartSection::File => MultipartSection::Head,
+            MultipartSection::Head if disposition(&text).is_some_and(|it| it.1.is_some()) => {
+                MultipartSection::File
+            }
+            MultipartSection::Head => MultipartSection::Field,
         };
         self.searched += mark.len();
         self.start = self.searched;

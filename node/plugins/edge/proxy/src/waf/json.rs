@@ -6,7 +6,7 @@ use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use zentinel_modsec::variables::{HashMapCollection, RequestData};
 
-use crate::waf::body::{ARGUMENT_BYTES_MAX, Unparsable, require};
+use crate::waf::body::{ARGUMENT_BYTES_MAX, UnparsableRequest, require};
 
 /// Deepest nesting of objects and arrays. It bounds the recursion.
 const DEPTH_MAX: usize = 64;
@@ -16,8 +16,8 @@ pub(crate) fn parse(
     data: &mut RequestData,
     text: &str,
     free_text: &[String],
-) -> Result<(), Unparsable> {
-    let mut walk = Walk { free_text, ..Walk::default() };
+) -> Result<(), UnparsableRequest> {
+    let mut walk = JsonWalk { free_text, ..JsonWalk::default() };
     walk.value(text.trim(), 0)?;
     let mut rest = 0;
     for value in walk.free_values {
@@ -33,7 +33,7 @@ pub(crate) fn parse(
 }
 
 #[derive(Default)]
-struct Walk<'a> {
+struct JsonWalk<'a> {
     free_text: &'a [String],
     /// The keys that lead to the current value.
     path: Vec<String>,
@@ -42,16 +42,16 @@ struct Walk<'a> {
     free_values: Vec<&'a str>,
 }
 
-impl<'a> Walk<'a> {
-    fn value(&mut self, raw: &'a str, depth: usize) -> Result<(), Unparsable> {
+impl<'a> JsonWalk<'a> {
+    fn value(&mut self, raw: &'a str, depth: usize) -> Result<(), UnparsableRequest> {
         require(depth <= DEPTH_MAX)?;
         let children = if raw.starts_with('{') {
             let mut parser = serde_json::Deserializer::from_str(raw);
-            let members = parser.deserialize_map(Members).or(Err(Unparsable))?;
-            parser.end().or(Err(Unparsable))?;
+            let members = parser.deserialize_map(JsonMembers).or(Err(UnparsableRequest))?;
+            parser.end().or(Err(UnparsableRequest))?;
             members
         } else if raw.starts_with('[') {
-            let items: Vec<&RawValue> = serde_json::from_str(raw).or(Err(Unparsable))?;
+            let items: Vec<&RawValue> = serde_json::from_str(raw).or(Err(UnparsableRequest))?;
             items.into_iter().map(|item| (None, item)).collect()
         } else {
             return self.scalar(raw);
@@ -69,7 +69,7 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    fn scalar(&mut self, raw: &'a str) -> Result<(), Unparsable> {
+    fn scalar(&mut self, raw: &'a str) -> Result<(), UnparsableRequest> {
         let value = decode(raw)?;
         if self.free_text.iter().any(|it| it.split('.').eq(&self.path)) {
             self.free_values.push(raw);
@@ -78,7 +78,7 @@ impl<'a> Walk<'a> {
         self.add(value)
     }
 
-    fn add(&mut self, value: String) -> Result<(), Unparsable> {
+    fn add(&mut self, value: String) -> Result<(), UnparsableRequest> {
         let name = format!("json.{}", self.path.join("."));
         self.name_bytes += name.len();
         require(self.name_bytes <= ARGUMENT_BYTES_MAX)?;
@@ -88,12 +88,14 @@ impl<'a> Walk<'a> {
 }
 
 /// Returns the content of a string, or another scalar as it is written.
-fn decode(raw: &str) -> Result<String, Unparsable> {
+fn decode(raw: &str) -> Result<String, UnparsableRequest> {
     require(serde_json::from_str::<IgnoredAny>(raw).is_ok())?;
     if !raw.starts_with('"') {
         return Ok(raw.to_owned());
     }
-    serde_json::Deserializer::from_str(raw).deserialize_bytes(LossyString).or(Err(Unparsable))
+    serde_json::Deserializer::from_str(raw)
+        .deserialize_bytes(LossyString)
+        .or(Err(UnparsableRequest))
 }
 
 /// Reads a string that may have unpaired surrogates, as one that JavaScript has cut within an emoji.
@@ -112,9 +114,9 @@ impl Visitor<'_> for LossyString {
 }
 
 /// Reads the members of an object in order, with duplicates.
-struct Members;
+struct JsonMembers;
 
-impl<'a> Visitor<'a> for Members {
+impl<'a> Visitor<'a> for JsonMembers {
     type Value = Vec<(Option<&'a RawValue>, &'a RawValue)>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

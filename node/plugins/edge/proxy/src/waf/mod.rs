@@ -21,4 +21,4 @@ mod xml;
 pub use body::{BODY_BYTES_MAX, inspects_body};
 pub use excerpt::Excerpt;
 pub use request::{Exceptions, Request};
-pub use rules::{Finding, LoadError, Rules};
+pub use rules::{LoadError, RuleSetFinding, Rules};

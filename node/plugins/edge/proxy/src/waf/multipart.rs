@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 use zentinel_modsec::variables::RequestData;
 
-use crate::waf::body::{ARGUMENT_BYTES_MAX, Unparsable, require};
+use crate::waf::body::{ARGUMENT_BYTES_MAX, UnparsableRequest, require};
 
 /// What ends the headers of a part.
 pub(crate) const HEAD_END: &str = "\r\n\r\n";
@@ -28,16 +28,16 @@ pub(crate) fn parse(
     content_type: &str,
     text: &str,
     free_text: &[String],
-) -> Result<(), Unparsable> {
+) -> Result<(), UnparsableRequest> {
     data.body_processor = "MULTIPART".into();
-    let delimiter = delimiter(content_type).ok_or(Unparsable)?;
+    let delimiter = delimiter(content_type).ok_or(UnparsableRequest)?;
     let sections: Vec<_> = text.split(&delimiter).collect();
-    let [_preamble, parts @ .., end] = &sections[..] else { return Err(Unparsable) };
+    let [_preamble, parts @ .., end] = &sections[..] else { return Err(UnparsableRequest) };
     let mut name_bytes = 0;
     for part in parts {
         require(part.starts_with("\r\n") && part.ends_with("\r\n"))?;
-        let (head, content) = part.split_once(HEAD_END).ok_or(Unparsable)?;
-        let (name, file) = disposition(head).ok_or(Unparsable)?;
+        let (head, content) = part.split_once(HEAD_END).ok_or(UnparsableRequest)?;
+        let (name, file) = disposition(head).ok_or(UnparsableRequest)?;
         for line in head.lines().skip(1) {
             name_bytes += name.len();
             require(name_bytes <= ARGUMENT_BYTES_MAX)?;

@@ -7,7 +7,7 @@ use http::HeaderMap;
 use percent_encoding::percent_decode_str;
 use zentinel_modsec::variables::RequestData;
 
-use crate::waf::body::{self, Unparsable};
+use crate::waf::body::{self, UnparsableRequest};
 use crate::waf::xml;
 
 /// A request as the client sent it.
@@ -65,7 +65,9 @@ impl Request<'_> {
         for (name, value) in self.headers {
             data.add_header(name.as_str(), &String::from_utf8_lossy(value.as_bytes()));
         }
-        if let Err(Unparsable) = body::parse(&mut data, self.body.unwrap_or_default(), free_text) {
+        if let Err(UnparsableRequest) =
+            body::parse(&mut data, self.body.unwrap_or_default(), free_text)
+        {
             data.body_error.get_or_insert_default();
         }
         let mut document = RequestData::new();

@@ -12,7 +12,7 @@ use zentinel_modsec::engine::ruleset::CompiledRule;
 use zentinel_modsec::parser::Parser;
 
 use crate::waf::compatibility;
-use crate::waf::evaluation::Evaluation;
+use crate::waf::evaluation::RuleEvaluation;
 use crate::waf::request::{Exceptions, Request};
 
 /// Where the setup file is, in order of preference. Debian keeps it apart from `/usr/share/modsecurity-crs`.
@@ -36,7 +36,7 @@ pub struct Rules {
 
 /// The verdict on a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Finding {
+pub struct RuleSetFinding {
     /// Whether the anomaly score reached the threshold, or the request could not be parsed.
     pub is_attack: bool,
     /// The ids of the detection rules that matched, sorted. A request that cannot be parsed has 200002.
@@ -95,17 +95,17 @@ impl Rules {
     }
 
     /// Evaluates the rules on a request. It only uses the CPU, and never panics.
-    pub fn inspect(&self, request: &Request<'_>, exceptions: &Exceptions<'_>) -> Finding {
+    pub fn inspect(&self, request: &Request<'_>, exceptions: &Exceptions<'_>) -> RuleSetFinding {
         // The engine's parsers and decoders get hostile input, and a failure of theirs must not be a pass.
         let finding = catch_unwind(AssertUnwindSafe(|| {
             let variables = request.variables(exceptions.free_text);
-            let mut evaluation = Evaluation::new(&variables, exceptions.rules_off);
+            let mut evaluation = RuleEvaluation::new(&variables, exceptions.rules_off);
             for (phase, rules) in &self.phases {
                 evaluation.run(rules, |marker| self.markers.marker(marker, *phase));
             }
             evaluation.finish()
         }));
-        finding.unwrap_or_else(|_| Finding { is_attack: true, rules: vec![UNPARSABLE] })
+        finding.unwrap_or_else(|_| RuleSetFinding { is_attack: true, rules: vec![UNPARSABLE] })
     }
 
     fn compile(setup: &Path, files: &[PathBuf]) -> zentinel_modsec::Result<Self> {

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::join_all;
 use http::{HeaderMap, Response};
-use proxy::http_cache::{OriginError, Purge, Traffic};
+use proxy::http_cache::{CacheOutcome, OriginError, Purge};
 use tokio::sync::Semaphore;
 
 use crate::rig::{Rig, get, with_header, with_status};
@@ -24,7 +24,10 @@ async fn fresh_responses_are_served_until_they_are_stale() {
     assert_eq!(rig.get("/a").await.header("cache-status"), "roost; fwd=stale; stored");
     assert_eq!(rig.asked(), 2);
     let counts = rig.cache.counts();
-    assert_eq!((counts.of(Traffic::Hit), counts.of(Traffic::Miss), counts.entries), (1, 2, 1));
+    assert_eq!(
+        (counts.of(CacheOutcome::Hit), counts.of(CacheOutcome::Miss), counts.entries),
+        (1, 2, 1)
+    );
 }
 
 #[tokio::test]
@@ -45,7 +48,7 @@ async fn many_requests_that_miss_fetch_once() {
     let (answers, ()) = tokio::join!(join_all((0..100).map(|_| rig.get("/a"))), open);
     assert!(answers.iter().all(|it| it.body == "hello"));
     assert_eq!(rig.asked(), 1);
-    assert_eq!(rig.cache.counts().of(Traffic::Collapsed), 99);
+    assert_eq!(rig.cache.counts().of(CacheOutcome::Collapsed), 99);
 }
 
 #[tokio::test]
@@ -196,7 +199,7 @@ async fn failures_reach_all_that_have_waited() {
     });
     let served = join_all((0..10).map(|_| rig.serve(get("/a", &[])))).await;
     assert!(served.into_iter().all(|it| it.unwrap_err() == OriginError::Late));
-    assert_eq!((rig.asked(), rig.cache.counts().of(Traffic::Failed)), (1, 10));
+    assert_eq!((rig.asked(), rig.cache.counts().of(CacheOutcome::Failed)), (1, 10));
 }
 
 #[tokio::test]

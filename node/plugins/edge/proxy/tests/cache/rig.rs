@@ -11,11 +11,13 @@ use futures::{FutureExt, SinkExt, StreamExt};
 use http::{HeaderMap, Request, Response, StatusCode};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
-use proxy::http_cache::{Body, Cache, Disk, Origin, OriginError, Setup, body};
+use proxy::http_cache::{
+    Body, DiskTierConfig, HttpCache, HttpCacheConfig, Origin, OriginError, body,
+};
 
 /// A cache, its clock and its origin.
 pub(crate) struct Rig {
-    pub(crate) cache: Cache,
+    pub(crate) cache: HttpCache,
     pub(crate) origin: Origin,
     seconds: Arc<AtomicU64>,
     asked: Arc<AtomicU64>,
@@ -42,7 +44,7 @@ impl Rig {
     }
 
     pub(crate) fn with<F>(
-        disk: Option<Disk>,
+        disk: Option<DiskTierConfig>,
         origin: impl Fn(Request<Body>) -> F + Send + Sync + 'static,
     ) -> Self
     where
@@ -50,7 +52,7 @@ impl Rig {
     {
         let seconds = Arc::new(AtomicU64::new(1_000_000));
         let (clock, asked) = (Arc::clone(&seconds), Arc::new(AtomicU64::new(0)));
-        let setup = Setup {
+        let setup = HttpCacheConfig {
             memory_bytes_max: 1_000_000,
             disk,
             clock: Arc::new(move || UNIX_EPOCH + Duration::from_secs(clock.load(Ordering::SeqCst))),
@@ -61,7 +63,7 @@ impl Rig {
             counted.fetch_add(1, Ordering::SeqCst);
             origin(request).boxed()
         };
-        let cache = Cache::open(setup).unwrap();
+        let cache = HttpCache::open(setup).unwrap();
         Self { cache, origin: Arc::new(origin), seconds, asked }
     }
 
@@ -138,9 +140,9 @@ pub(crate) async fn next(response: &mut Response<Body>) -> Bytes {
 }
 
 /// A folder for one test.
-pub(crate) fn disk(name: &str, bytes_max: u64) -> Disk {
+pub(crate) fn disk(name: &str, bytes_max: u64) -> DiskTierConfig {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-    Disk { folder, bytes_max }
+    DiskTierConfig { folder, bytes_max }
 }
 
 #[expect(clippy::disallowed_methods, reason = "tests have no node")]

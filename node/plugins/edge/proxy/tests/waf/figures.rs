@@ -31,7 +31,7 @@ fn false_positives_and_cpu_time() {
     for (label, free_text) in [("waf", &[][..]), ("waf with free_text", &["body".to_owned()])] {
         let measure = |sample: &Sample| {
             let start = cpu_seconds();
-            let proxy::waf::Finding { is_attack, rules } =
+            let proxy::waf::RuleSetFinding { is_attack, rules } =
                 sample.inspect(&rules, &Exceptions { free_text, rules_off: &[] });
             Verdict { is_attack, rules, cpu_seconds: cpu_seconds() - start }
         };

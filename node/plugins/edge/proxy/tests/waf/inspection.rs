@@ -1,6 +1,6 @@
 //! Exceptions, broken bodies and limits.
 
-use proxy::waf::{BODY_BYTES_MAX, Exceptions, Excerpt, Finding, inspects_body};
+use proxy::waf::{BODY_BYTES_MAX, Exceptions, Excerpt, RuleSetFinding, inspects_body};
 
 use crate::sample::{FORM, JSON, MULTIPART, Place, Sample, XML, part, rules};
 
@@ -14,7 +14,7 @@ fn exceptions_exempt_only_what_they_name() {
     for place in [Place::Form, Place::Json, Place::Multipart, Place::Query] {
         let sample = Sample::with(ATTACK, place);
         assert!(sample.inspect(&rules, &Exceptions::default()).is_attack, "{place:?}");
-        assert_eq!(sample.inspect(&rules, &exceptions), Finding::default(), "{place:?}");
+        assert_eq!(sample.inspect(&rules, &exceptions), RuleSetFinding::default(), "{place:?}");
     }
     for (content_type, body, is_attack) in [
         (JSON, r#"{"post": {"body": "@"}}"#, false),
@@ -46,8 +46,8 @@ fn exceptions_exempt_only_what_they_name() {
     let sample = Sample::with(ATTACK, Place::Json);
     let all = sample.inspect(&rules, &Exceptions::default()).rules;
     let without = |rules_off| sample.inspect(&rules, &Exceptions { free_text: &[], rules_off });
-    assert_eq!(without(&all[..1]), Finding { is_attack: true, rules: all[1..].into() });
-    assert_eq!(without(&all), Finding::default());
+    assert_eq!(without(&all[..1]), RuleSetFinding { is_attack: true, rules: all[1..].into() });
+    assert_eq!(without(&all), RuleSetFinding::default());
 }
 
 #[test]

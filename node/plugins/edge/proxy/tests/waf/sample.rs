@@ -4,7 +4,7 @@ use std::path::Path;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use proxy::waf::{Exceptions, Finding, Request, Rules};
+use proxy::waf::{Exceptions, Request, RuleSetFinding, Rules};
 use serde::Serialize;
 
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
@@ -83,7 +83,7 @@ impl Sample {
         self
     }
 
-    pub(crate) fn inspect(&self, rules: &Rules, exceptions: &Exceptions<'_>) -> Finding {
+    pub(crate) fn inspect(&self, rules: &Rules, exceptions: &Exceptions<'_>) -> RuleSetFinding {
         let headers = self.headers.iter().map(|(name, value)| {
             (HeaderName::from_static(name), HeaderValue::from_str(value).expect("a valid header"))
         });

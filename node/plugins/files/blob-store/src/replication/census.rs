@@ -10,8 +10,8 @@ use std::time::Duration;
 use cluster::transport::NodeId;
 use futures::future::try_join_all;
 
-use crate::replication::cluster::View;
-use crate::replication::files::Files;
+use crate::replication::cluster::MembershipView;
+use crate::replication::files::ReplicaDir;
 use crate::replication::name::Name;
 use crate::replication::node::Replicas;
 use crate::replication::repair::REST_MAX;
@@ -43,7 +43,7 @@ impl Replicas {
             let began = context.now();
             if state.with(|it| it.census.is_some()) {
                 let why = match self.count_short().await {
-                    Ok(0) => self.disk(Files::end_census).await.err().map(|it| it.to_string()),
+                    Ok(0) => self.disk(ReplicaDir::end_census).await.err().map(|it| it.to_string()),
                     Ok(count) => Some(format!("{count} have too few copies")),
                     Err(error) => Some(error.to_string()),
                 };
@@ -86,7 +86,11 @@ impl Replicas {
     }
 
     /// The holders of each blob with too few copies. A blob without a sound copy is left out: it may never get one.
-    async fn holders_of_short(&self, view: &View, partition: u16) -> io::Result<Vec<Vec<NodeId>>> {
+    async fn holders_of_short(
+        &self,
+        view: &MembershipView,
+        partition: u16,
+    ) -> io::Result<Vec<Vec<NodeId>>> {
         let mut holders: BTreeMap<Name, Vec<NodeId>> = BTreeMap::new();
         let request = Request::List { partition };
         let responses = try_join_all(view.nodes().map(|it| self.ask(it, &request))).await?;

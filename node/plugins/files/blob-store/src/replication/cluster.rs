@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::meta::Roster;
+use cluster::meta::ClusterMetadata;
 use cluster::placement::place;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
@@ -17,9 +17,9 @@ use runtime::client::Client;
 pub const SERVICE: &str = "blobs.copies";
 
 /// The cluster, as one node reaches it. Production: a [`Client`]. Simulation: delay, loss, stale views.
-pub trait Cluster: Send + Sync {
+pub trait BlobCluster: Send + Sync {
     /// What the node knows of all nodes now.
-    fn view(&self) -> View;
+    fn view(&self) -> MembershipView;
 
     /// The time of day.
     fn now(&self) -> Time;
@@ -33,18 +33,18 @@ pub trait Cluster: Send + Sync {
 
 /// What a node knows of all nodes. Others may know something else.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct View {
+pub struct MembershipView {
     /// The node itself.
     pub me: NodeId,
     /// Nodes, zones and weights.
-    pub roster: Arc<Roster>,
+    pub roster: Arc<ClusterMetadata>,
     /// The nodes that are silent.
     pub down: BTreeSet<NodeId>,
     /// Those of them whose copies are made anew on others.
     pub gone: BTreeSet<NodeId>,
 }
 
-impl View {
+impl MembershipView {
     /// The nodes that may have copies and are waited for.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> {
         let is_empty = |node: &NodeId| self.down.contains(node) && self.roster.is_evacuated(*node);
@@ -96,11 +96,11 @@ pub(crate) fn quorum(copies: usize) -> usize {
     copies / 2 + 1
 }
 
-impl Cluster for Client {
-    fn view(&self) -> View {
+impl BlobCluster for Client {
+    fn view(&self) -> MembershipView {
         let (roster, node) = (self.router().roster(), self.node());
         let down = roster.nodes.keys().copied().filter(|it| node.silence(*it).is_some()).collect();
-        View { me: self.router().peers().me(), roster, down, gone: node.gone() }
+        MembershipView { me: self.router().peers().me(), roster, down, gone: node.gone() }
     }
 
     fn now(&self) -> Time {

@@ -21,7 +21,7 @@ const CHUNKS_AHEAD: usize = 2;
 const YOUNG: Duration = Duration::from_mins(1);
 
 /// A blob that was found.
-pub(crate) struct Download {
+pub(crate) struct BlobDownload {
     replicas: Replicas,
     name: Name,
     pub(crate) facts: Facts,
@@ -31,9 +31,9 @@ pub(crate) struct Download {
 
 impl Replicas {
     /// Finds a blob. It is `NotFound` only if so many nodes lack it that it cannot have been written.
-    pub(crate) async fn find(&self, name: Name) -> io::Result<Download> {
+    pub(crate) async fn find(&self, name: Name) -> io::Result<BlobDownload> {
         let (holder, facts, _) = self.read_any(&name, 0..0, None).await?;
-        Ok(Download { replicas: self.clone(), name, facts, holder })
+        Ok(BlobDownload { replicas: self.clone(), name, facts, holder })
     }
 
     async fn read_any(
@@ -76,7 +76,7 @@ impl Replicas {
     }
 }
 
-impl Download {
+impl BlobDownload {
     /// Reads a range of it, in chunks of [`CHUNK_BYTES`].
     pub(crate) fn read(self, range: Range<u64>) -> BoxStream<'static, io::Result<Bytes>> {
         let (blob, end) = (Arc::new(self), range.end);

@@ -39,16 +39,16 @@ const CENSUS: &str = "census-due";
 
 /// The folder with the copies of a node.
 #[derive(Debug)]
-pub(crate) struct Files(pub(crate) PathBuf);
+pub(crate) struct ReplicaDir(pub(crate) PathBuf);
 
 /// A copy that is open, and whose size is sound.
-pub(crate) struct Opened<'a> {
+pub(crate) struct OpenReplica<'a> {
     file: File,
     name: &'a Name,
     pub(crate) facts: Facts,
 }
 
-impl Files {
+impl ReplicaDir {
     /// Opens or creates the folder, and drops the uploads that a restart has broken off.
     pub(crate) fn new(folder: &Path) -> io::Result<Self> {
         or_absent(fs::remove_dir_all(folder.join(STAGING)))?;
@@ -172,9 +172,9 @@ impl Files {
         Ok(copies)
     }
 
-    pub(crate) fn open<'a>(&self, name: &'a Name) -> io::Result<Opened<'a>> {
+    pub(crate) fn open<'a>(&self, name: &'a Name) -> io::Result<OpenReplica<'a>> {
         let file = File::open(self.place(name))?;
-        let opened = Opened { facts: facts(&file.metadata()?)?, file, name };
+        let opened = OpenReplica { facts: facts(&file.metadata()?)?, file, name };
         let (size, mut trailer) = (opened.facts.size.to_le_bytes(), [0; 12]);
         opened.file.read_exact_at(&mut trailer, offset(opened.facts.size)).map_err(damaged)?;
         if trailer[..] != [&size[..], &sum(name, TRAILER, &size)].concat() {
@@ -184,7 +184,7 @@ impl Files {
     }
 }
 
-impl Opened<'_> {
+impl OpenReplica<'_> {
     /// Reads and verifies the blocks of a range, and appends what the blob has of it. Damage is `InvalidData`.
     pub(crate) fn read(&self, range: Range<u64>, to: &mut Vec<u8>) -> io::Result<()> {
         let (block_bytes, end) = (BLOCK_BYTES as u64, range.end.min(self.facts.size));

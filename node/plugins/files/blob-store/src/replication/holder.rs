@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::replication::files::{BLOCK_BYTES, Files};
+use crate::replication::files::{BLOCK_BYTES, ReplicaDir};
 use crate::replication::name::Name;
 use crate::replication::node::Replicas;
 use crate::replication::wire::{CHUNK_BYTES, Facts, Listed, Request, Response, decode, encode};
@@ -51,7 +51,7 @@ impl Replicas {
             }
             Request::Delete { name } => self.remove(name).await.map(|()| Response::Done)?,
             Request::Keep { name } => self.keep(name).await.map(|()| Response::Done)?,
-            Request::Partitions => Response::Partitions(self.disk(Files::partitions).await?),
+            Request::Partitions => Response::Partitions(self.disk(ReplicaDir::partitions).await?),
             Request::List { partition } => Response::Copies(self.list_here(partition).await?),
             Request::Repair => {
                 self.0.state.with(|it| it.is_due = true);

@@ -15,5 +15,5 @@ mod store;
 mod upload;
 mod wire;
 
-pub use node::{Replicas, Setup};
+pub use node::{BlobReplicasConfig, Replicas};
 pub use stopped::read_copy;

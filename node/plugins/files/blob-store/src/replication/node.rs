@@ -15,10 +15,10 @@ use tasks::{Moment, NodeContext, Offload, Shared};
 use tokio::sync::{Mutex, MutexGuard, Semaphore};
 
 use crate::replication::census::Census;
-use crate::replication::cluster::{Cluster, View};
-use crate::replication::files::Files;
+use crate::replication::cluster::{BlobCluster, MembershipView};
+use crate::replication::files::ReplicaDir;
 use crate::replication::name::{Name, PARTITIONS};
-use crate::replication::repair::{EXAMPLES_MAX, Tally};
+use crate::replication::repair::{EXAMPLES_MAX, PartitionSummary};
 use crate::replication::wire::{Request, Response, decode, encode};
 
 /// How long a node may take to answer, besides the time for its disk.
@@ -34,11 +34,11 @@ const CHUNKS_IN_FLIGHT_MAX: usize = 16;
 const FULL_TTL: Duration = Duration::from_mins(1);
 
 /// What the store of a node is made of.
-pub struct Setup {
+pub struct BlobReplicasConfig {
     /// The folder for its copies. It is created if need be.
     pub folder: PathBuf,
     /// The other nodes.
-    pub cluster: Box<dyn Cluster>,
+    pub cluster: Box<dyn BlobCluster>,
     /// Timers, random numbers and tasks.
     pub context: NodeContext,
     /// Threads for the disk.
@@ -49,14 +49,14 @@ pub struct Setup {
 
 /// The replicated blob store, as one node uses and serves it. Clones share state.
 #[derive(Clone)]
-pub struct Replicas(pub(crate) Arc<Inner>);
+pub struct Replicas(pub(crate) Arc<BlobReplicasInner>);
 
-pub(crate) struct Inner {
-    pub(crate) cluster: Box<dyn Cluster>,
+pub(crate) struct BlobReplicasInner {
+    pub(crate) cluster: Box<dyn BlobCluster>,
     pub(crate) context: NodeContext,
     pub(crate) repair_bytes_per_second: u64,
-    pub(crate) state: Shared<State>,
-    files: Arc<Files>,
+    pub(crate) state: Shared<BlobReplicasState>,
+    files: Arc<ReplicaDir>,
     offload: Offload,
     windows: Shared<BTreeMap<NodeId, Arc<Semaphore>>>,
     partitions: Vec<Mutex<()>>,
@@ -64,7 +64,7 @@ pub(crate) struct Inner {
 
 /// In-memory state, which may be lost in a restart.
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct BlobReplicasState {
     /// How many bytes each upload has staged here, and when the last ones came.
     pub(crate) uploads: BTreeMap<u64, (u64, Moment)>,
     /// Copies that have failed a checksum. Their other blocks are still read.
@@ -72,11 +72,11 @@ pub(crate) struct State {
     /// Copies that are removed if the homes of their blobs confirm theirs.
     pub(crate) leaving: BTreeSet<Name>,
     /// What the repair has found in each partition, with the writes and deletes since.
-    pub(crate) tallies: BTreeMap<u16, Tally>,
+    pub(crate) tallies: BTreeMap<u16, PartitionSummary>,
     /// The view in which the repair has last begun to look at the copies.
-    pub(crate) begun: Option<View>,
+    pub(crate) begun: Option<MembershipView>,
     /// The view in which the repair has last looked at every copy. None while it has to look again.
-    pub(crate) checked: Option<View>,
+    pub(crate) checked: Option<MembershipView>,
     /// What it could not do then.
     pub(crate) failure: Option<String>,
     /// When nodes have last said that their disks are full.
@@ -91,9 +91,9 @@ pub(crate) struct State {
     pub(crate) census: Option<Census>,
 }
 
-impl State {
+impl BlobReplicasState {
     /// Whether the repair has yet to begin a pass in this view.
-    pub(crate) fn is_new(&self, view: &View) -> bool {
+    pub(crate) fn is_new(&self, view: &MembershipView) -> bool {
         self.begun.as_ref().is_none_or(|it| !it.is_like(view))
     }
 }
@@ -104,13 +104,14 @@ impl Replicas {
     /// # Errors
     ///
     /// The folder cannot be used.
-    pub fn open(setup: Setup) -> io::Result<Self> {
-        let Setup { folder, cluster, context, offload, repair_bytes_per_second } = setup;
-        let (files, windows) = (Arc::new(Files::new(&folder)?), Shared::default());
+    pub fn open(setup: BlobReplicasConfig) -> io::Result<Self> {
+        let BlobReplicasConfig { folder, cluster, context, offload, repair_bytes_per_second } =
+            setup;
+        let (files, windows) = (Arc::new(ReplicaDir::new(&folder)?), Shared::default());
         let census = files.is_census_due().then(Census::default);
-        let state = Shared::new(State { census, ..State::default() });
+        let state = Shared::new(BlobReplicasState { census, ..BlobReplicasState::default() });
         let partitions = (0..PARTITIONS).map(|_| Mutex::new(())).collect();
-        let inner = Inner {
+        let inner = BlobReplicasInner {
             cluster,
             context,
             repair_bytes_per_second,
@@ -127,7 +128,7 @@ impl Replicas {
     pub fn report(&self) -> BlobCopies {
         let view = self.0.cluster.view();
         self.0.state.with(|state| {
-            let sum = |of: fn(&Tally) -> u64| state.tallies.values().map(of).sum();
+            let sum = |of: fn(&PartitionSummary) -> u64| state.tallies.values().map(of).sum();
             let examples = state.tallies.values().flat_map(|it| &it.examples).take(EXAMPLES_MAX);
             BlobCopies {
                 count: sum(|it| it.count),
@@ -150,7 +151,7 @@ impl Replicas {
     }
 
     /// The nodes that a new blob is written to. The next in rank stands in for a home that is down or full.
-    pub(crate) fn targets(&self, view: &View, name: &Name) -> Vec<NodeId> {
+    pub(crate) fn targets(&self, view: &MembershipView, name: &Name) -> Vec<NodeId> {
         let (now, mut without) = (self.0.context.now(), view.down.clone());
         self.0.state.with(|state| {
             state.full.retain(|_, at| now - *at < FULL_TTL);
@@ -178,7 +179,7 @@ impl Replicas {
     /// Does something with the disk.
     pub(crate) async fn disk<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Files) -> io::Result<T> + Send + 'static,
+        work: impl FnOnce(&ReplicaDir) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let files = Arc::clone(&self.0.files);
         self.0.offload.run(move || work(&files)).await?

@@ -11,11 +11,11 @@ use futures::TryStreamExt;
 use futures::future::{join, join_all, try_join_all};
 
 use crate::replication::census::Census;
-use crate::replication::cluster::View;
-use crate::replication::files::Files;
+use crate::replication::cluster::MembershipView;
+use crate::replication::files::ReplicaDir;
 use crate::replication::name::{Name, PARTITIONS};
 use crate::replication::node::Replicas;
-use crate::replication::upload::Upload;
+use crate::replication::upload::QuorumUpload;
 use crate::replication::wire::{Facts, Listed, Request, Response, encode};
 
 /// Poll interval for a reason to look at the copies, and the first pause after a failure.
@@ -38,14 +38,14 @@ pub(crate) const EXAMPLES_MAX: usize = 10;
 
 /// The copies of a partition on this node.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct PartitionSummary {
     pub(crate) count: u64,
     pub(crate) bytes: u64,
     pub(crate) under_replicated: u64,
     pub(crate) examples: Vec<Name>,
 }
 
-impl Tally {
+impl PartitionSummary {
     pub(crate) fn add(&mut self, size: u64) {
         (self.count, self.bytes) = (self.count + 1, self.bytes + size);
     }
@@ -58,15 +58,15 @@ impl Tally {
 
 /// The nodes that have a blob.
 #[derive(Default)]
-struct Holders {
+struct BlobHolders {
     sound: BTreeSet<NodeId>,
     damaged: BTreeSet<NodeId>,
 }
 
 /// One look at all copies of this node.
-struct Pass<'a> {
+struct RepairPass<'a> {
     replicas: &'a Replicas,
-    view: &'a View,
+    view: &'a MembershipView,
     /// Counts the hours, if copies are verified too.
     scrub_hour: Option<u64>,
     /// The last thing that could not be done.
@@ -106,7 +106,7 @@ impl Replicas {
                 hours
             });
             let failure =
-                Pass { replicas: self, view: &view, scrub_hour, failure: None }.run().await;
+                RepairPass { replicas: self, view: &view, scrub_hour, failure: None }.run().await;
             retries = if is_changed || failure.is_none() { 0 } else { retries + 1 };
             let backoff = entity::Backoff::new(PERIOD, HOUR).delay(retries);
             retry_at = failure.as_ref().map(|_| context.now() + backoff);
@@ -140,7 +140,8 @@ impl Replicas {
     /// Gives a node a new copy, out of the sound blocks of all others.
     async fn copy(&self, name: &Name, to: NodeId) -> io::Result<()> {
         let blob = self.find(name.clone()).await?;
-        let (facts, upload) = (blob.facts, Upload::new(self.clone(), name.clone(), vec![to], 1));
+        let (facts, upload) =
+            (blob.facts, QuorumUpload::new(self.clone(), name.clone(), vec![to], 1));
         let (mut chunks, mut from) = (blob.read(0..facts.size), 0);
         while let Some(chunk) = chunks.try_next().await? {
             let bytes = chunk.len() as u64;
@@ -178,15 +179,15 @@ impl Replicas {
     }
 }
 
-impl Pass<'_> {
+impl RepairPass<'_> {
     /// Returns what has failed last, if anything has.
     async fn run(mut self) -> Option<io::Error> {
         let replicas = self.replicas;
         self.note(replicas.drop_stale_uploads().await);
-        if self.note(replicas.disk(Files::create).await) == Some(true) {
+        if self.note(replicas.disk(ReplicaDir::create).await) == Some(true) {
             replicas.0.state.with(|it| it.census = Some(Census::default()));
         }
-        let found = replicas.disk(Files::partitions).await;
+        let found = replicas.disk(ReplicaDir::partitions).await;
         let mut partitions = BTreeSet::from_iter(self.note(found).unwrap_or_default());
         // Those whose folders have vanished are counted again too.
         replicas.0.state.with(|state| {
@@ -210,7 +211,7 @@ impl Pass<'_> {
         let (replicas, view) = (self.replicas, self.view);
         let locked = replicas.lock(partition).await;
         let mine = replicas.list_here(partition).await?;
-        let mut tally = Tally::default();
+        let mut tally = PartitionSummary::default();
         for copy in &mine {
             tally.add(copy.facts.size);
         }
@@ -222,13 +223,13 @@ impl Pass<'_> {
         let nodes: Vec<_> = view.up().filter(|_| !mine.is_empty()).collect();
         let list = Request::List { partition };
         let lists = join_all(nodes.iter().map(|it| replicas.ask(*it, &list))).await;
-        let mut holders: BTreeMap<Name, Holders> = BTreeMap::new();
+        let mut holders: BTreeMap<Name, BlobHolders> = BTreeMap::new();
         let mut answered = BTreeSet::new();
         for (node, list) in nodes.into_iter().zip(lists) {
             let Some(Response::Copies(copies)) = self.note(list) else { continue };
             answered.insert(node);
             for copy in copies {
-                let Holders { sound, damaged } = holders.entry(copy.name).or_default();
+                let BlobHolders { sound, damaged } = holders.entry(copy.name).or_default();
                 if copy.is_damaged { damaged } else { sound }.insert(node);
             }
         }
@@ -251,7 +252,7 @@ impl Pass<'_> {
     async fn check_copy(
         &mut self,
         copy: &Listed,
-        Holders { mut sound, damaged }: Holders,
+        BlobHolders { mut sound, damaged }: BlobHolders,
         homes: &[NodeId],
         answered: &BTreeSet<NodeId>,
     ) -> bool {

@@ -6,7 +6,7 @@ use std::path::Path as FolderPath;
 use bytes::Bytes;
 use object_store::path::Path;
 
-use crate::replication::files::{BLOCK_BYTES, Files};
+use crate::replication::files::{BLOCK_BYTES, ReplicaDir};
 use crate::replication::name::Name;
 
 /// Bytes that are read at once.
@@ -21,7 +21,8 @@ pub fn read_copy(
     folder: &FolderPath,
     path: &Path,
 ) -> io::Result<(u64, impl Iterator<Item = io::Result<Bytes>> + use<>)> {
-    let (files, name) = (Files(folder.to_owned()), Name::of(path).ok_or(io::ErrorKind::NotFound)?);
+    let (files, name) =
+        (ReplicaDir(folder.to_owned()), Name::of(path).ok_or(io::ErrorKind::NotFound)?);
     let size = files.open(&name)?.facts.size;
     let read = move |at: u64| {
         let mut piece = Vec::new();

@@ -19,23 +19,23 @@ use object_store::{
 
 use crate::replication::name::Name;
 use crate::replication::node::Replicas;
-use crate::replication::upload::Upload;
+use crate::replication::upload::QuorumUpload;
 use crate::replication::wire::{CHUNK_BYTES, Facts, Request, Response};
 
 /// An upload whose parts, but for the last, are whole blocks.
 #[derive(Debug)]
-struct Parts {
+struct ReplicatedMultipart {
     replicas: Replicas,
     /// None once it has ended.
-    upload: Option<Arc<Upload>>,
+    upload: Option<Arc<QuorumUpload>>,
     size: u64,
 }
 
 impl Replicas {
-    fn upload(&self, path: &Path) -> Result<Arc<Upload>> {
+    fn upload(&self, path: &Path) -> Result<Arc<QuorumUpload>> {
         let (name, view) = (name(path)?, self.0.cluster.view());
         let targets = self.targets(&view, &name);
-        Ok(Upload::new(self.clone(), name, targets, view.roster.copies()))
+        Ok(QuorumUpload::new(self.clone(), name, targets, view.roster.copies()))
     }
 
     async fn put_once(&self, path: &Path, mut bytes: Bytes) -> Result<PutResult> {
@@ -45,7 +45,7 @@ impl Replicas {
         self.finish(upload, &last, size).await
     }
 
-    async fn finish(&self, upload: Arc<Upload>, last: &[u8], size: u64) -> Result<PutResult> {
+    async fn finish(&self, upload: Arc<QuorumUpload>, last: &[u8], size: u64) -> Result<PutResult> {
         let facts = Facts { size, written_at: self.0.cluster.now() };
         upload.finish(last, facts).await.map_err(failed)?;
         Ok(PutResult { e_tag: None, version: None, extensions: Extensions::default() })
@@ -108,7 +108,11 @@ impl ObjectStore for Replicas {
         path: &Path,
         _: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        Ok(Box::new(Parts { replicas: self.clone(), upload: Some(self.upload(path)?), size: 0 }))
+        Ok(Box::new(ReplicatedMultipart {
+            replicas: self.clone(),
+            upload: Some(self.upload(path)?),
+            size: 0,
+        }))
     }
 
     async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
@@ -162,7 +166,7 @@ impl ObjectStore for Replicas {
 }
 
 #[async_trait]
-impl MultipartUpload for Parts {
+impl MultipartUpload for ReplicatedMultipart {
     fn put_part(&mut self, part: PutPayload) -> UploadPart {
         let (upload, from) = (self.upload.clone(), self.size);
         self.size += part.content_length() as u64;

@@ -31,7 +31,7 @@ const CHUNKS_AHEAD_MAX: u128 = 8;
 
 /// A blob on its way to some nodes. If it is dropped unfinished, they drop what they have of it.
 #[derive(Debug)]
-pub(crate) struct Upload {
+pub(crate) struct QuorumUpload {
     replicas: Replicas,
     id: u64,
     name: Name,
@@ -45,7 +45,7 @@ pub(crate) struct Upload {
     quickest: Shared<Option<Duration>>,
 }
 
-impl Upload {
+impl QuorumUpload {
     pub(crate) fn new(
         replicas: Replicas,
         name: Name,
@@ -169,7 +169,7 @@ fn chunks(payload: PutPayload) -> impl Iterator<Item = Vec<u8>> {
     })
 }
 
-impl Drop for Upload {
+impl Drop for QuorumUpload {
     fn drop(&mut self) {
         let nodes = [&self.targets, &self.failed].map(|it| it.with(std::mem::take)).concat();
         if nodes.is_empty() || Handle::try_current().is_err() {

@@ -1,6 +1,6 @@
 //! Renditions whose chunks were encoded apart, of files with time stamps of all kinds.
 
-use transcode::{EncodeOrder, Frame, Order, Rate, read_frame};
+use transcode::{EncodeOrder, Order, OutputFrameMessage, Rate, read_frame};
 
 use crate::rig::{BITS_PER_SECOND_MAX, Clip, Joined, decode, numbered, run, start};
 
@@ -113,9 +113,11 @@ fn sizes_that_are_encoded_together_are_as_if_each_were_alone() {
     let (mut from, mut bytes, mut together) = (&output.stdout[..], Vec::new(), Vec::new());
     while let Some(frame) = read_frame(&mut from).unwrap() {
         match frame {
-            Frame::Data(more) => bytes.extend(more),
-            Frame::Progress(_) => {}
-            Frame::Report(report) => together.push((std::mem::take(&mut bytes), report)),
+            OutputFrameMessage::Data(more) => bytes.extend(more),
+            OutputFrameMessage::Progress(_) => {}
+            OutputFrameMessage::Report(report) => {
+                together.push((std::mem::take(&mut bytes), report));
+            }
         }
     }
     let alone = sizes.map(|it| run(&clip.path, &Order::Encode(it))).map(|it| (it.bytes, it.report));

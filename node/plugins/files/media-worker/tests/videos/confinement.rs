@@ -5,7 +5,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command};
 
 use testkit::wait_until;
-use transcode::{CHECK, Checked, Frame, Order, Report, SoundOrder, read_frame};
+use transcode::{CHECK, Checked, Order, OutputFrameMessage, Report, SoundOrder, read_frame};
 
 use crate::rig::{Clip, numbered, probe, start};
 
@@ -52,7 +52,10 @@ fn start_confined(clip: &Clip) -> Child {
     let mut process =
         start(&clip.path, &Order::Sound(SoundOrder { stream: 1, segment_seconds: 4 }));
     let output = process.stdout.as_mut().expect("it is piped");
-    while !matches!(read_frame(output).expect("it is read").expect("a frame"), Frame::Data(_)) {}
+    while !matches!(
+        read_frame(output).expect("it is read").expect("a frame"),
+        OutputFrameMessage::Data(_)
+    ) {}
     process
 }
 
@@ -128,6 +131,8 @@ fn a_decoder_gets_no_more_memory_than_the_limit() {
     let output = Command::new("sh").args(arguments).arg(&clip.path).output().unwrap();
     let mut frames = &output.stdout[..];
     let last = std::iter::from_fn(|| read_frame(&mut frames).unwrap()).last();
-    let Some(Frame::Report(Report::Refused(refused))) = last else { panic!("{output:?}") };
+    let Some(OutputFrameMessage::Report(Report::Refused(refused))) = last else {
+        panic!("{output:?}")
+    };
     assert!(refused.reason.contains("too much memory"), "{refused:?}");
 }

@@ -2,7 +2,7 @@
 
 use heifer_isobmff::boxes::HevcConfig;
 use heifer_isobmff::writer::{HeifWriter, ImageSpec};
-use testkit::{Scans, flat_jpeg};
+use testkit::{JpegScanLayout, flat_jpeg};
 use transcode::{MadeStill, Order, Report, StillFormat, StillOrder};
 
 use crate::rig::{Clip, refusal, run};
@@ -137,8 +137,8 @@ fn a_picture_in_hdr_is_brought_down() {
 
 #[test]
 fn unusual_jpeg_files_are_read_unless_pixels_are_missing() {
-    let whole = flat_jpeg((128, 96), &COMPONENTS, Scans::One, &[]);
-    let scans = flat_jpeg((128, 96), &COMPONENTS, Scans::PerComponent, &[]);
+    let whole = flat_jpeg((128, 96), &COMPONENTS, JpegScanLayout::One, &[]);
+    let scans = flat_jpeg((128, 96), &COMPONENTS, JpegScanLayout::PerComponent, &[]);
     for file in [&scans[..], &whole[..whole.len() - 2]] {
         let clip = Clip::of_bytes("unusual.jpg", file);
         Shown::of(&clip, StillFormat::Jpeg, (128, 96)).check(127, 95, RED);
@@ -155,7 +155,8 @@ fn unusual_jpeg_files_are_read_unless_pixels_are_missing() {
 #[test]
 fn large_photos_and_panoramas_are_reduced() {
     for (size, shown) in [((8_160, 6_144), (230, 173)), ((19_200, 640), (300, 10))] {
-        let clip = Clip::of_bytes("large.jpg", &flat_jpeg(size, &COMPONENTS, Scans::One, &[]));
+        let clip =
+            Clip::of_bytes("large.jpg", &flat_jpeg(size, &COMPONENTS, JpegScanLayout::One, &[]));
         Shown::of(&clip, StillFormat::Jpeg, shown).check(200, 9, RED);
     }
 }

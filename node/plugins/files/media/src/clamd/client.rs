@@ -27,7 +27,7 @@ pub enum Clamd {
 
 /// What clamd says of a file.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Verdict {
+pub enum ClamdVerdict {
     /// It knows nothing bad of it.
     Clean,
     /// It has a virus with this signature.
@@ -67,7 +67,7 @@ impl Clamd {
     /// # Errors
     ///
     /// When there is no clear answer, for whatever reason. Such a file is not clean.
-    pub async fn scan<S>(&self, file: S) -> io::Result<Verdict>
+    pub async fn scan<S>(&self, file: S) -> io::Result<ClamdVerdict>
     where
         S: Stream<Item = io::Result<bytes::Bytes>> + Unpin,
     {
@@ -83,7 +83,7 @@ impl Clamd {
 }
 
 /// Sends a file, and reads the answer at the same time: over its limit clamd answers and closes while it is still sent.
-async fn converse<C, S>(connection: C, mut file: S) -> io::Result<Verdict>
+async fn converse<C, S>(connection: C, mut file: S) -> io::Result<ClamdVerdict>
 where
     C: AsyncRead + AsyncWrite,
     S: Stream<Item = io::Result<bytes::Bytes>> + Unpin,
@@ -126,16 +126,16 @@ async fn both(
     }
 }
 
-fn verdict(answer: &str, sent: io::Result<()>) -> io::Result<Verdict> {
+fn verdict(answer: &str, sent: io::Result<()>) -> io::Result<ClamdVerdict> {
     let answer = answer.trim_end_matches(['\0', '\n']);
     if answer.starts_with("INSTREAM size limit exceeded") {
-        return Ok(Verdict::TooLarge);
+        return Ok(ClamdVerdict::TooLarge);
     }
     match answer.strip_prefix("stream: ") {
         // A clean verdict counts only if the whole file was sent.
-        Some("OK") => sent.map(|()| Verdict::Clean),
+        Some("OK") => sent.map(|()| ClamdVerdict::Clean),
         Some(found) if let Some(signature) = found.strip_suffix(" FOUND") => {
-            Ok(Verdict::Infected(signature.to_owned()))
+            Ok(ClamdVerdict::Infected(signature.to_owned()))
         }
         _ => {
             sent?;
@@ -172,13 +172,13 @@ mod tests {
     #[test]
     fn only_a_clear_answer_is_clean() {
         let cut = || Err(io::Error::other("cut"));
-        let infected = Some(Verdict::Infected("Eicar".to_owned()));
+        let infected = Some(ClamdVerdict::Infected("Eicar".to_owned()));
         let cases = [
-            ("stream: OK\0", Ok(()), Some(Verdict::Clean)),
+            ("stream: OK\0", Ok(()), Some(ClamdVerdict::Clean)),
             ("stream: OK\0", cut(), None),
             ("stream: Eicar FOUND\0", Ok(()), infected.clone()),
             ("stream: Eicar FOUND\0", cut(), infected),
-            ("INSTREAM size limit exceeded. ERROR\0", cut(), Some(Verdict::TooLarge)),
+            ("INSTREAM size limit exceeded. ERROR\0", cut(), Some(ClamdVerdict::TooLarge)),
             ("stream: Can't allocate memory ERROR\0", Ok(()), None),
             ("stream: OKAY", Ok(()), None),
             ("", Ok(()), None),
@@ -211,7 +211,7 @@ mod tests {
         let expected = b"zINSTREAM\0\0\0\0\x02ab\0\0\0\x01c\0\0\0\0";
         let (clamd, taking) = daemon(expected.len() as u64, b"stream: OK\0").await;
         let (verdict, taken) = tokio::join!(clamd.scan(file(&[b"ab", b"", b"c"])), taking);
-        assert_eq!(verdict.unwrap(), Verdict::Clean);
+        assert_eq!(verdict.unwrap(), ClamdVerdict::Clean);
         assert_eq!(taken, expected);
     }
 
@@ -221,7 +221,7 @@ mod tests {
         let (clamd, taking) = daemon(1_000, b"INSTREAM size limit exceeded. ERROR\0").await;
         let endless = stream::repeat_with(|| Ok(Bytes::from_static(&LARGE)));
         let (verdict, _) = tokio::join!(clamd.scan(endless), taking);
-        assert_eq!(verdict.unwrap(), Verdict::TooLarge);
+        assert_eq!(verdict.unwrap(), ClamdVerdict::TooLarge);
     }
 
     #[tokio::test]

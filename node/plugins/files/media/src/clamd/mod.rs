@@ -2,4 +2,4 @@
 
 mod client;
 
-pub use client::{Clamd, NoAddress, Verdict};
+pub use client::{Clamd, ClamdVerdict, NoAddress};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use images::{Decoded, Pixels};
+use images::{DecodedImage, Pixels};
 
 /// What a node offers to clients that accept it.
 #[derive(Clone)]
@@ -28,6 +28,6 @@ pub struct PictureDecoder(pub Arc<Decode>);
 
 /// The function of a [`PictureDecoder`]. The inner error tells people why the file cannot be read; after the outer one
 /// another attempt may succeed.
-pub type Decode = dyn Fn(Bytes, Duration) -> BoxFuture<'static, io::Result<Result<Decoded, String>>>
+pub type Decode = dyn Fn(Bytes, Duration) -> BoxFuture<'static, io::Result<Result<DecodedImage, String>>>
     + Send
     + Sync;

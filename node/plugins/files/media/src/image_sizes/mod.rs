@@ -5,4 +5,6 @@ mod render;
 
 pub use formats::{AvifEncoder, Decode, Encode, Formats, PictureDecoder};
 pub use images::decoding_bytes;
-pub use render::{ImageError, Made, Output, Pixels, make, make_decoded, pixels, resize};
+pub use render::{
+    ImageError, PictureOutputFormat, Pixels, RenderedSizes, make, make_decoded, pixels, resize,
+};

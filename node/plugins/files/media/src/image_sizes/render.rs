@@ -1,19 +1,21 @@
 //! Sizes of a picture: all named ones, which are made ahead, or one that is asked for.
 
 use bytes::Bytes;
-use files::media::api::{AnySize, CustomSize, Picture as PictureView, PictureShape, Size, Stored};
+use files::media::api::{
+    AnySize, CustomSize, FileObject, Picture as PictureView, PictureShape, Size,
+};
 use files::media::size::AVATAR_SIDE;
-use images::{Decoded, Picture, Shape};
-pub use images::{ImageError, Output, Pixels};
+use images::{DecodedImage, Picture, ResizeSpec};
+pub use images::{ImageError, PictureOutputFormat, Pixels};
 use tokio::time::Instant;
 
 /// A picture in all its sizes.
 #[derive(Debug)]
-pub struct Made {
+pub struct RenderedSizes {
     /// What is known of it.
     pub picture: PictureView,
     /// Its objects.
-    pub objects: Vec<(Stored, Bytes)>,
+    pub objects: Vec<(FileObject, Bytes)>,
 }
 
 /// Makes all sizes of a picture. Takes a second of CPU for a photo, so call it on a thread that may block.
@@ -22,7 +24,7 @@ pub struct Made {
 /// # Errors
 ///
 /// [`ImageError`]
-pub fn make(file: &[u8], deadline: Instant) -> Result<Made, ImageError> {
+pub fn make(file: &[u8], deadline: Instant) -> Result<RenderedSizes, ImageError> {
     all_sizes(&Picture::read(file)?, deadline)
 }
 
@@ -31,11 +33,15 @@ pub fn make(file: &[u8], deadline: Instant) -> Result<Made, ImageError> {
 /// # Errors
 ///
 /// [`ImageError`]
-pub fn make_decoded(file: &[u8], decoded: Decoded, deadline: Instant) -> Result<Made, ImageError> {
+pub fn make_decoded(
+    file: &[u8],
+    decoded: DecodedImage,
+    deadline: Instant,
+) -> Result<RenderedSizes, ImageError> {
     all_sizes(&Picture::of_decoded(file, decoded)?, deadline)
 }
 
-fn all_sizes(read: &Picture<'_>, deadline: Instant) -> Result<Made, ImageError> {
+fn all_sizes(read: &Picture<'_>, deadline: Instant) -> Result<RenderedSizes, ImageError> {
     let facts = read.facts();
     let picture = PictureView {
         width: facts.width,
@@ -46,15 +52,19 @@ fn all_sizes(read: &Picture<'_>, deadline: Instant) -> Result<Made, ImageError> 
     };
     let is_late = || Instant::now() >= deadline;
     let mut objects = Vec::new();
-    for stored in Stored::of_all(&picture) {
+    for stored in FileObject::of_all(&picture) {
         let bytes = match stored {
-            Stored::Jpeg(size) => read.render_until(shape(size), Output::Jpeg, &is_late)?,
-            Stored::Webp(size) => read.render_until(shape(size), Output::Webp, &is_late)?,
-            Stored::Upload => continue,
+            FileObject::Jpeg(size) => {
+                read.render_until(shape(size), PictureOutputFormat::Jpeg, &is_late)?
+            }
+            FileObject::Webp(size) => {
+                read.render_until(shape(size), PictureOutputFormat::Webp, &is_late)?
+            }
+            FileObject::Upload => continue,
         };
         objects.push((stored, Bytes::from(bytes)));
     }
-    Ok(Made { picture, objects })
+    Ok(RenderedSizes { picture, objects })
 }
 
 /// Makes a picture in a size that was asked for, of a stored one that is larger. An animation becomes its first frame.
@@ -63,7 +73,11 @@ fn all_sizes(read: &Picture<'_>, deadline: Instant) -> Result<Made, ImageError> 
 /// # Errors
 ///
 /// [`ImageError`]
-pub fn resize(stored: &[u8], size: CustomSize, output: Output) -> Result<Vec<u8>, ImageError> {
+pub fn resize(
+    stored: &[u8],
+    size: CustomSize,
+    output: PictureOutputFormat,
+) -> Result<Vec<u8>, ImageError> {
     Picture::read(stored)?.into_still().render(custom_shape(size), output)
 }
 
@@ -79,17 +93,17 @@ pub fn pixels(stored: &[u8], size: AnySize) -> Result<Pixels, ImageError> {
     })
 }
 
-fn custom_shape(size: CustomSize) -> Shape {
+fn custom_shape(size: CustomSize) -> ResizeSpec {
     match size.shape {
-        PictureShape::Whole => Shape::Within { width: size.width },
-        PictureShape::Square => Shape::Square { side: size.width },
+        PictureShape::Whole => ResizeSpec::Within { width: size.width },
+        PictureShape::Square => ResizeSpec::Square { side: size.width },
     }
 }
 
-fn shape(size: Size) -> Shape {
+fn shape(size: Size) -> ResizeSpec {
     match size {
-        Size::Avatar => Shape::Square { side: AVATAR_SIDE },
-        Size::Small | Size::Medium | Size::Large => Shape::Within { width: size.width_max() },
-        Size::Original => Shape::Whole,
+        Size::Avatar => ResizeSpec::Square { side: AVATAR_SIDE },
+        Size::Small | Size::Medium | Size::Large => ResizeSpec::Within { width: size.width_max() },
+        Size::Original => ResizeSpec::Whole,
     }
 }

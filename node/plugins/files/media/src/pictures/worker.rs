@@ -4,22 +4,22 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::clamd::{Clamd, Verdict};
-use crate::image_sizes::{Made, PictureDecoder, make, make_decoded};
+use crate::clamd::{Clamd, ClamdVerdict};
+use crate::image_sizes::{PictureDecoder, RenderedSizes, make, make_decoded};
 use base::jobs::api::{Backoff, QueueSettings};
 use blobs::ByteStream;
 use blobs::file_storage::{FileName, FileStorage, is_quota};
 use bytes::{Bytes, BytesMut};
 use entity::Problem;
 use files::media::api::{
-    FileState, FileView, LibraryId, MediaJob, NoteProcessed, Outcome, ReadFile, Stored, Task,
+    FileObject, FileState, FileView, LibraryId, MediaJob, NoteProcessed, Outcome, ReadFile, Task,
     UnknownFileError, queue,
 };
 use futures::{StreamExt, stream};
 use gateway::job_runner::{Failure, Job, JobHandle, Worker, run_bulk};
 use gateway::picture_memory::PictureMemory;
 use images::limits::FILE_BYTES_MAX;
-use images::{Format, ImageError, decoding_bytes, second_try};
+use images::{ImageError, InputFormat, decoding_bytes, second_try};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
 use tokio::sync::Semaphore;
@@ -78,7 +78,7 @@ impl FileWorker {
     async fn run(&self, job: MediaJob, client: &Client) -> Result<(), Failure> {
         match job.task {
             Task::Process => self.process(job, client).await,
-            Task::Delete => self.delete(job, Stored::all().collect()).await,
+            Task::Delete => self.delete(job, FileObject::all().collect()).await,
         }
     }
 
@@ -93,7 +93,7 @@ impl FileWorker {
         }
         match find().await? {
             Ok(found) => self.delete(job, needless(&found)).await,
-            Err(UnknownFileError::Unknown) => self.delete(job, Stored::all().collect()).await,
+            Err(UnknownFileError::Unknown) => self.delete(job, FileObject::all().collect()).await,
         }
     }
 
@@ -101,18 +101,18 @@ impl FileWorker {
     async fn judge(&self, job: MediaJob, client: &Client) -> Result<Outcome, Failure> {
         if let Some(scanner) = &self.scanner {
             match scanner.scan(self.read(job).await?).await? {
-                Verdict::Clean => {}
-                Verdict::Infected(signature) => return Ok(Outcome::Infected(signature)),
-                Verdict::TooLarge => return Ok(Outcome::TooLargeToScan),
+                ClamdVerdict::Clean => {}
+                ClamdVerdict::Infected(signature) => return Ok(Outcome::Infected(signature)),
+                ClamdVerdict::TooLarge => return Ok(Outcome::TooLargeToScan),
             }
         }
         let _turn = self.decoding.acquire().await?;
         let picture = match recognise(self.read(job).await?).await? {
-            Recognised::Picture(picture) => picture,
-            Recognised::Video => return Ok(Outcome::Video),
-            Recognised::Other => return Ok(Outcome::Ready(None)),
+            SniffedType::Picture(picture) => picture,
+            SniffedType::Video => return Ok(Outcome::Video),
+            SniffedType::Other => return Ok(Outcome::Ready(None)),
         };
-        let Made { picture, objects } = match self.make(job, client, picture).await? {
+        let RenderedSizes { picture, objects } = match self.make(job, client, picture).await? {
             Ok(made) => made,
             Err(outcome) => return Ok(outcome),
         };
@@ -136,8 +136,8 @@ impl FileWorker {
         job: MediaJob,
         client: &Client,
         file: Bytes,
-    ) -> io::Result<Result<Made, Outcome>> {
-        let is_foreign = Format::of(&file).is_some_and(Format::is_foreign);
+    ) -> io::Result<Result<RenderedSizes, Outcome>> {
+        let is_foreign = InputFormat::of(&file).is_some_and(InputFormat::is_foreign);
         if is_foreign && self.decoder.is_none() {
             return Ok(Err(Outcome::Ready(None)));
         }
@@ -163,13 +163,13 @@ impl FileWorker {
     }
 
     async fn read(&self, job: MediaJob) -> Result<ByteStream, Failure> {
-        let key = Stored::Upload.key(job.file);
+        let key = FileObject::Upload.key(job.file);
         let found = self.storage.find(job.owner, key).await.map_err(|it| retry(&it))?;
         let found = found.ok_or_else(|| Failure::retry("the uploaded bytes are not there"))?;
         Ok(self.storage.read(&found, 0..found.size()))
     }
 
-    async fn delete(&self, job: MediaJob, objects: Vec<Stored>) -> Result<(), Failure> {
+    async fn delete(&self, job: MediaJob, objects: Vec<FileObject>) -> Result<(), Failure> {
         if objects.is_empty() {
             return Ok(());
         }
@@ -182,8 +182,8 @@ impl FileWorker {
 async fn compute(
     job: MediaJob,
     client: &Client,
-    make: impl FnOnce(Instant) -> Result<Made, ImageError> + Send + 'static,
-) -> Result<Made, ImageError> {
+    make: impl FnOnce(Instant) -> Result<RenderedSizes, ImageError> + Send + 'static,
+) -> Result<RenderedSizes, ImageError> {
     run_bulk(client, || make(Instant::now() + DECODING_MAX)).await.unwrap_or_else(|error| {
         tracing::warn!(file = %job.file, %error, "decoding a picture failed");
         Err(ImageError::Damaged { reason: "the decoder has failed".to_owned() })
@@ -191,12 +191,12 @@ async fn compute(
 }
 
 /// The objects that a reported file does not need.
-fn needless(file: &FileView) -> Vec<Stored> {
+fn needless(file: &FileView) -> Vec<FileObject> {
     match file.state {
         FileState::Waiting | FileState::Ready => Vec::new(),
         // Its owner may have no other copy.
-        FileState::Unreadable => Stored::all().filter(|it| *it != Stored::Upload).collect(),
-        FileState::Infected | FileState::TooLargeToScan => Stored::all().collect(),
+        FileState::Unreadable => FileObject::all().filter(|it| *it != FileObject::Upload).collect(),
+        FileState::Infected | FileState::TooLargeToScan => FileObject::all().collect(),
     }
 }
 
@@ -209,7 +209,7 @@ fn retry(problem: &Problem) -> Failure {
 }
 
 /// Type of a file, recognised from its beginning.
-enum Recognised {
+enum SniffedType {
     /// A picture, up to the first byte that is too much.
     Picture(Bytes),
     Video,
@@ -217,20 +217,20 @@ enum Recognised {
 }
 
 /// Reads the beginning of a file, and all of it if that is how a picture begins.
-async fn recognise(mut file: ByteStream) -> io::Result<Recognised> {
+async fn recognise(mut file: ByteStream) -> io::Result<SniffedType> {
     let mut read = BytesMut::new();
     while let Some(piece) = file.next().await.transpose()? {
         read.extend_from_slice(&piece);
-        if read.len() >= START_BYTES && Format::of(&read).is_none() {
+        if read.len() >= START_BYTES && InputFormat::of(&read).is_none() {
             break;
         }
         if read.len() > FILE_BYTES_MAX {
             break;
         }
     }
-    Ok(match Format::of(&read) {
-        Some(_) => Recognised::Picture(read.freeze()),
-        None if is_video(&read) => Recognised::Video,
-        None => Recognised::Other,
+    Ok(match InputFormat::of(&read) {
+        Some(_) => SniffedType::Picture(read.freeze()),
+        None if is_video(&read) => SniffedType::Video,
+        None => SniffedType::Other,
     })
 }

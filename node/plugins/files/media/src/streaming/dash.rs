@@ -5,7 +5,7 @@ use std::fmt::Write;
 use files::videos::api::{SegmentedTrack, TrackList};
 
 use crate::streaming::figures::{end_microseconds, peak_bits_per_second, seconds, zero};
-use crate::streaming::labels::{Label, labels};
+use crate::streaming::labels::{TrackLabel, labels};
 
 const BEGUN: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
     <MPD xmlns=\"urn:mpeg:dash:schema:mpd:2011\" type=\"static\" profiles=\"urn:mpeg:dash:profile:isoff-live:2011\" \
@@ -60,7 +60,7 @@ fn videos(tracks: &TrackList) -> String {
 }
 
 /// A sound track, or captions, with its label.
-fn set(content: &str, of_type: &str, label: &Label, role: &str, shown: &str) -> String {
+fn set(content: &str, of_type: &str, label: &TrackLabel, role: &str, shown: &str) -> String {
     let language = label.language.as_ref().map_or(String::new(), |it| format!(" lang=\"{it}\""));
     let name = escaped(&label.name);
     format!(

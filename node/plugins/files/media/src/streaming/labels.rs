@@ -7,7 +7,7 @@ const UNDETERMINED: &str = "und";
 
 /// A track as players list it.
 #[derive(Debug, Eq, PartialEq)]
-pub(crate) struct Label {
+pub(crate) struct TrackLabel {
     /// Its name, which no other track of the list has.
     pub(crate) name: String,
     /// Its language, in letters, digits and hyphens.
@@ -18,8 +18,8 @@ pub(crate) struct Label {
 pub(crate) fn labels<'a>(
     kind: &str,
     tracks: impl IntoIterator<Item = &'a SourceTrack>,
-) -> Vec<Label> {
-    let mut labels: Vec<Label> = Vec::new();
+) -> Vec<TrackLabel> {
+    let mut labels: Vec<TrackLabel> = Vec::new();
     for (at, track) in tracks.into_iter().enumerate() {
         let language = track.language.as_deref().filter(|it| is_language(it)).map(str::to_owned);
         let title = track.title.as_deref().map(readable).filter(|it| !it.is_empty());
@@ -28,7 +28,7 @@ pub(crate) fn labels<'a>(
         if labels.iter().any(|it| it.name == name) {
             name = format!("{name} ({numbered})");
         }
-        labels.push(Label { name, language });
+        labels.push(TrackLabel { name, language });
     }
     labels
 }
@@ -70,7 +70,8 @@ mod tests {
         ];
         for (language, title, name, expected) in cases {
             let found = labels("Sound", [&source(language, title)]);
-            let expected = Label { name: name.to_owned(), language: expected.map(str::to_owned) };
+            let expected =
+                TrackLabel { name: name.to_owned(), language: expected.map(str::to_owned) };
             assert_eq!(found, [expected], "{language:?} {title:?}");
         }
     }

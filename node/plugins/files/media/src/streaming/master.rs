@@ -5,7 +5,7 @@ use std::fmt::Write;
 use files::videos::api::{TrackList, VideoTrack};
 
 use crate::streaming::figures::{average_bits_per_second, peak_bits_per_second};
-use crate::streaming::labels::{Label, labels};
+use crate::streaming::labels::{TrackLabel, labels};
 
 /// Groups of sound tracks and of captions, as renditions name them.
 const SOUNDS: &str = "sounds";
@@ -34,8 +34,8 @@ pub(crate) fn master(tracks: &TrackList) -> String {
 }
 
 /// A sound track, or captions.
-fn media(kind: &str, group: &str, label: &Label, more: &str, uri: &str) -> String {
-    let Label { name, language } = label;
+fn media(kind: &str, group: &str, label: &TrackLabel, more: &str, uri: &str) -> String {
+    let TrackLabel { name, language } = label;
     let language = language.as_ref().map_or(String::new(), |it| format!("LANGUAGE=\"{it}\","));
     format!(
         "#EXT-X-MEDIA:TYPE={kind},GROUP-ID=\"{group}\",NAME=\"{name}\",{language}{more},URI=\"{uri}\"\n"

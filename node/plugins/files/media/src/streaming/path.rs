@@ -23,7 +23,7 @@ pub(crate) struct SignedPath<'a> {
 
 /// Something that players load.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Resource {
+pub(crate) enum VideoResource {
     /// The HLS master playlist.
     Master,
     /// The DASH manifest.
@@ -62,7 +62,7 @@ impl<'a> SignedPath<'a> {
     }
 }
 
-impl Resource {
+impl VideoResource {
     /// Reads the path under the address. Every resource has one path only, or caches would keep it more than once.
     pub(crate) fn read(path: &str) -> Option<Self> {
         Some(match path {
@@ -133,19 +133,19 @@ mod tests {
     #[test]
     fn every_resource_has_one_path() {
         let cases = [
-            ("master.m3u8", Some(Resource::Master)),
-            ("manifest.mpd", Some(Resource::Manifest)),
-            ("poster.jpg", Some(Resource::Stored(Part::Poster))),
-            ("previews.jpg", Some(Resource::Stored(Part::Previews))),
-            ("previews.vtt", Some(Resource::Previews)),
-            ("captions-0.vtt", Some(Resource::Stored(Part::Captions(0)))),
-            ("captions-7.m3u8", Some(Resource::Captions(7))),
-            ("v0/media.m3u8", Some(Resource::Rendition(0))),
-            ("s1/media.m3u8", Some(Resource::Sound(1))),
-            ("v3/header.mp4", Some(Resource::Stored(Part::VideoHeader(3)))),
-            ("s0/header.mp4", Some(Resource::Stored(Part::SoundHeader(0)))),
-            ("v0/0.m4s", Some(Resource::Stored(Part::VideoSegment(0, 0)))),
-            ("s255/3599.m4s", Some(Resource::Stored(Part::SoundSegment(255, 3_599)))),
+            ("master.m3u8", Some(VideoResource::Master)),
+            ("manifest.mpd", Some(VideoResource::Manifest)),
+            ("poster.jpg", Some(VideoResource::Stored(Part::Poster))),
+            ("previews.jpg", Some(VideoResource::Stored(Part::Previews))),
+            ("previews.vtt", Some(VideoResource::Previews)),
+            ("captions-0.vtt", Some(VideoResource::Stored(Part::Captions(0)))),
+            ("captions-7.m3u8", Some(VideoResource::Captions(7))),
+            ("v0/media.m3u8", Some(VideoResource::Rendition(0))),
+            ("s1/media.m3u8", Some(VideoResource::Sound(1))),
+            ("v3/header.mp4", Some(VideoResource::Stored(Part::VideoHeader(3)))),
+            ("s0/header.mp4", Some(VideoResource::Stored(Part::SoundHeader(0)))),
+            ("v0/0.m4s", Some(VideoResource::Stored(Part::VideoSegment(0, 0)))),
+            ("s255/3599.m4s", Some(VideoResource::Stored(Part::SoundSegment(255, 3_599)))),
             ("", None),
             ("master.m3u8/", None),
             ("captions-.vtt", None),
@@ -161,7 +161,7 @@ mod tests {
             ("v0/4294967296.m4s", None),
         ];
         for (path, expected) in cases {
-            assert_eq!(Resource::read(path), expected, "{path}");
+            assert_eq!(VideoResource::read(path), expected, "{path}");
         }
     }
 

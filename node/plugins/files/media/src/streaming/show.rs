@@ -29,7 +29,7 @@ use gateway::problem::{INTERNAL, NOT_FOUND, respond};
 use moderation::moderation::api::video_audience;
 use proxy::EdgeCache;
 
-use crate::streaming::path::{Resource, SignedPath};
+use crate::streaming::path::{SignedPath, VideoResource};
 use crate::streaming::{dash, description, master, playlist, previews};
 
 /// Shows videos.
@@ -49,9 +49,9 @@ const FOR_SECONDS: HeaderValue = HeaderValue::from_static("public, max-age=5");
 
 /// What a request is for.
 #[derive(Clone, Copy)]
-struct Wanted {
+struct PlaybackRequest {
     video: VideoId,
-    resource: Resource,
+    resource: VideoResource,
 }
 
 /// HLS and DASH. It needs the [`ObjectClient`] and the [`EdgeCache`].
@@ -59,7 +59,7 @@ struct Wanted {
 pub struct Streaming;
 
 /// State shared by all playback requests.
-struct Videos {
+struct StreamingState {
     storage: FileStorage,
     cache: Arc<EdgeCache>,
 }
@@ -71,13 +71,17 @@ impl part::Part for Streaming {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let storage = FileStorage::new(node.need::<ObjectClient>());
-        node.adapter(SHOW, &Arc::new(Videos { storage, cache: node.need() }), serve);
+        node.adapter(SHOW, &Arc::new(StreamingState { storage, cache: node.need() }), serve);
         description::describe(&mut node.description);
         Ok(())
     }
 }
 
-async fn serve(videos: Arc<Videos>, request: AdapterRequest, _: Body) -> Result<Response, Problem> {
+async fn serve(
+    videos: Arc<StreamingState>,
+    request: AdapterRequest,
+    _: Body,
+) -> Result<Response, Problem> {
     let AdapterRequest { gateway, head, .. } = &request;
     let path = SignedPath::read(head.uri.path());
     let key = path.and_then(|it| viewer_key(&request, it.key, &key_subject(it.video)));
@@ -107,33 +111,36 @@ async fn serve(videos: Arc<Videos>, request: AdapterRequest, _: Body) -> Result<
 }
 
 /// Reads a valid address, and yields the request as the cache sees it: without what differs between viewers.
-fn admit(path: Option<SignedPath<'_>>, head: &Parts) -> Result<(Wanted, Request), Problem> {
+fn admit(
+    path: Option<SignedPath<'_>>,
+    head: &Parts,
+) -> Result<(PlaybackRequest, Request), Problem> {
     let path = path.ok_or_else(|| {
         ADDRESS_INVALID.because(
             "The address of the video is wrong or no longer valid; ask GET /v2/videos/{video} for a new one.",
         )
     })?;
-    let resource = Resource::read(path.rest).ok_or_else(|| NOT_FOUND.because(NOTHING))?;
+    let resource = VideoResource::read(path.rest).ok_or_else(|| NOT_FOUND.because(NOTHING))?;
     let mut request = Request::new(Body::empty());
     request.method_mut().clone_from(&head.method);
     *request.uri_mut() = Uri::try_from(path.cached()).expect("it is a part of a path");
     for name in [header::IF_NONE_MATCH, header::IF_RANGE, header::RANGE] {
         request.headers_mut().extend(head.headers.get(&name).map(|it| (name, it.clone())));
     }
-    Ok((Wanted { video: path.video, resource }, request))
+    Ok((PlaybackRequest { video: path.video, resource }, request))
 }
 
 async fn attempt(
     storage: &FileStorage,
     pass: &Pass,
-    Wanted { video, resource }: Wanted,
+    PlaybackRequest { video, resource }: PlaybackRequest,
     asked: &HeaderMap,
 ) -> Result<Response, Problem> {
     let mut described = HeaderMap::new();
     // The cache drops it when the file is deleted.
     described.insert(CACHE_TAG, ascii(&cache_tag(video.0)));
     described.insert(header::CONTENT_TYPE, HeaderValue::from_static(resource.media_type()));
-    if let Resource::Stored(part) = resource {
+    if let VideoResource::Stored(part) = resource {
         described.insert(header::CACHE_CONTROL, FOR_EVER);
         return stored(storage, pass, (video, part), asked, described).await;
     }
@@ -159,33 +166,33 @@ async fn attempt(
 }
 
 /// What is computed from the tracks of a video.
-fn text(resource: Resource, view: &VideoView, tracks: &TrackList) -> Result<String, Problem> {
+fn text(resource: VideoResource, view: &VideoView, tracks: &TrackList) -> Result<String, Problem> {
     let nothing = || NOT_FOUND.because(NOTHING);
     if tracks.renditions.is_empty() {
         let detail = "The video cannot be watched yet; GET /v2/videos/{video} says how far it is.";
         return Err(NOT_PLAYABLE.because(detail));
     }
     Ok(match resource {
-        Resource::Master => master::master(tracks),
-        Resource::Manifest => dash::manifest(tracks),
-        Resource::Rendition(number) => {
+        VideoResource::Master => master::master(tracks),
+        VideoResource::Manifest => dash::manifest(tracks),
+        VideoResource::Rendition(number) => {
             let found = tracks.renditions.iter().find(|it| it.number == number);
             playlist::playlist(&found.ok_or_else(nothing)?.track)
         }
-        Resource::Sound(number) => {
+        VideoResource::Sound(number) => {
             let found = tracks.sounds.iter().find(|it| it.number == number);
             playlist::playlist(&found.ok_or_else(nothing)?.track)
         }
-        Resource::Captions(number) => {
+        VideoResource::Captions(number) => {
             let is_there = tracks.captions.iter().any(|it| it.0 == number);
             is_there
                 .then(|| playlist::captions_playlist(number, tracks.duration_ms))
                 .ok_or_else(nothing)?
         }
-        Resource::Previews => {
+        VideoResource::Previews => {
             previews::cues(view.previews.as_ref().ok_or_else(nothing)?, tracks.duration_ms)
         }
-        Resource::Stored(_) => return Err(nothing()),
+        VideoResource::Stored(_) => return Err(nothing()),
     })
 }
 

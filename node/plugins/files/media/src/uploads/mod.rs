@@ -23,7 +23,7 @@ mod upload;
 pub use object_bytes::{ObjectBytes, ascii};
 pub use original::read;
 pub use part::Uploads;
-pub(crate) use part::{Files, Uploader};
+pub(crate) use part::{Uploader, UploadsState};
 pub use plugin::plugin;
 pub use show::{CACHE_TAG, FOR_EVER, disposition};
 pub use upload::pieces;

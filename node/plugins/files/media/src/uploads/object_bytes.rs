@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use blobs::client::STORE_FAILED;
-use blobs::file_storage::Found;
+use blobs::file_storage::ResolvedObject;
 use blobs::{ByteStream, FileStorage};
 use bytes::Bytes;
 use cluster::request::Trace;
@@ -28,7 +28,7 @@ pub struct ObjectBytes {
 
 /// What a client wants of them.
 #[derive(Debug, Eq, PartialEq)]
-enum Wanted {
+enum RangeRequest {
     /// It has them already.
     Nothing,
     Whole,
@@ -49,7 +49,12 @@ impl ObjectBytes {
     }
 
     /// A range of the bytes of an object.
-    pub fn of(storage: FileStorage, found: Found, range: Range<u64>, described: HeaderMap) -> Self {
+    pub fn of(
+        storage: FileStorage,
+        found: ResolvedObject,
+        range: Range<u64>,
+        described: HeaderMap,
+    ) -> Self {
         let (from, tag) = (range.start, found.version());
         let read = move |it: Range<u64>| storage.read(&found, from + it.start..from + it.end);
         Self::new(range.end - from, tag, read, described)
@@ -74,14 +79,14 @@ impl ObjectBytes {
         let Self { size, tag, read, described } = self;
         let tag = format!("\"{tag}\"");
         let mut response = match wanted(asked, &tag, size) {
-            Wanted::Nothing => with_status(StatusCode::NOT_MODIFIED, Body::empty()),
-            Wanted::Whole => {
+            RangeRequest::Nothing => with_status(StatusCode::NOT_MODIFIED, Body::empty()),
+            RangeRequest::Whole => {
                 let mut response = with_status(StatusCode::OK, begun(read(0..size)).await?);
                 response.headers_mut().insert(header::CONTENT_LENGTH, HeaderValue::from(size));
                 response
             }
-            Wanted::Part(range) => part(begun(read(range.clone())).await?, &range, size),
-            Wanted::Outside => {
+            RangeRequest::Part(range) => part(begun(read(range.clone())).await?, &range, size),
+            RangeRequest::Outside => {
                 let detail = format!("There are {size} bytes; ask for a range within them.");
                 let mut response = respond(&RANGE_NOT_SATISFIABLE.because(detail), trace);
                 let range = ascii(&format!("bytes */{size}"));
@@ -107,20 +112,20 @@ async fn begun(mut bytes: ByteStream) -> Result<Body, Problem> {
 }
 
 /// Reads the conditions of a request. Of several ranges, all is sent: a server may ignore ranges.
-fn wanted(headers: &HeaderMap, tag: &str, bytes: u64) -> Wanted {
+fn wanted(headers: &HeaderMap, tag: &str, bytes: u64) -> RangeRequest {
     let text = |name| headers.get(name)?.to_str().ok();
     let is_known = |it: &str| it == "*" || it.strip_prefix("W/").unwrap_or(it) == tag;
     if text(header::IF_NONE_MATCH).is_some_and(|it| it.split(',').map(str::trim).any(is_known)) {
-        return Wanted::Nothing;
+        return RangeRequest::Nothing;
     }
     let range = text(header::RANGE).filter(|_| text(header::IF_RANGE).is_none_or(|it| it == tag));
     let Some(ranges) = range.and_then(|it| parse_range_header(it).ok()) else {
-        return Wanted::Whole;
+        return RangeRequest::Whole;
     };
     match ranges.validate(bytes).as_deref() {
-        Ok([range]) => Wanted::Part(*range.start()..*range.end() + 1),
-        Ok(_) => Wanted::Whole,
-        Err(_) => Wanted::Outside,
+        Ok([range]) => RangeRequest::Part(*range.start()..*range.end() + 1),
+        Ok(_) => RangeRequest::Whole,
+        Err(_) => RangeRequest::Outside,
     }
 }
 
@@ -153,16 +158,16 @@ mod tests {
     #[test]
     fn conditions_and_ranges_are_read() {
         use header::{IF_NONE_MATCH, IF_RANGE, RANGE};
-        let cases: [(&[(HeaderName, &'static str)], Wanted); 9] = [
-            (&[], Wanted::Whole),
-            (&[(IF_NONE_MATCH, "\"a\"")], Wanted::Nothing),
-            (&[(IF_NONE_MATCH, "\"b\", W/\"a\"")], Wanted::Nothing),
-            (&[(IF_NONE_MATCH, "\"b\"")], Wanted::Whole),
-            (&[(RANGE, "bytes=0-3")], Wanted::Part(0..4)),
-            (&[(RANGE, "bytes=-2")], Wanted::Part(8..10)),
-            (&[(RANGE, "bytes=0-0,5-6")], Wanted::Whole),
-            (&[(RANGE, "bytes=10-")], Wanted::Outside),
-            (&[(RANGE, "bytes=0-3"), (IF_RANGE, "\"b\"")], Wanted::Whole),
+        let cases: [(&[(HeaderName, &'static str)], RangeRequest); 9] = [
+            (&[], RangeRequest::Whole),
+            (&[(IF_NONE_MATCH, "\"a\"")], RangeRequest::Nothing),
+            (&[(IF_NONE_MATCH, "\"b\", W/\"a\"")], RangeRequest::Nothing),
+            (&[(IF_NONE_MATCH, "\"b\"")], RangeRequest::Whole),
+            (&[(RANGE, "bytes=0-3")], RangeRequest::Part(0..4)),
+            (&[(RANGE, "bytes=-2")], RangeRequest::Part(8..10)),
+            (&[(RANGE, "bytes=0-0,5-6")], RangeRequest::Whole),
+            (&[(RANGE, "bytes=10-")], RangeRequest::Outside),
+            (&[(RANGE, "bytes=0-3"), (IF_RANGE, "\"b\"")], RangeRequest::Whole),
         ];
         for (given, expected) in cases {
             let given = given.iter().map(|(name, it)| (name.clone(), HeaderValue::from_static(it)));

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use axum::body::{Body, to_bytes};
 use blobs::FileStorage;
-use blobs::file_storage::Found;
+use blobs::file_storage::ResolvedObject;
 use bytes::Bytes;
 use entity::{Problem, ProblemClass};
 use files::media::api::FileAudience;
@@ -74,7 +74,7 @@ const SIGNATURES: [(usize, &[u8]); 31] = [
 /// The bytes cannot be read.
 pub(crate) async fn may_hold_location(
     storage: &FileStorage,
-    found: &Found,
+    found: &ResolvedObject,
     audience: FileAudience,
 ) -> Result<bool, Problem> {
     let start = read(storage, found, 0..START_BYTES).await?;
@@ -103,7 +103,7 @@ fn is_picture_or_video(start: &[u8]) -> bool {
 /// their contents.
 async fn is_mp4_with(
     storage: &FileStorage,
-    found: &Found,
+    found: &ResolvedObject,
     accepts: fn([u8; 4], &[u8]) -> bool,
 ) -> Result<bool, Problem> {
     let mut at = 0;
@@ -180,7 +180,7 @@ fn box_head(bytes: &[u8]) -> Option<(u32, [u8; 4])> {
 /// The blob store fails.
 pub async fn read(
     storage: &FileStorage,
-    found: &Found,
+    found: &ResolvedObject,
     range: Range<u64>,
 ) -> Result<Bytes, Problem> {
     let range = range.start.min(found.size())..range.end.min(found.size());

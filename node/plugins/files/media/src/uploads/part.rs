@@ -15,15 +15,14 @@ use gateway::problem::UNAUTHENTICATED;
 use proxy::EdgeCache;
 
 use crate::uploads::resizer::Resizer;
-use crate::uploads::tus;
-use crate::uploads::{description, show, upload};
+use crate::uploads::{description, show, tus, upload};
 
 /// Uploads and downloads of files. It needs the [`ObjectClient`], the [`EdgeCache`] and [`crate::image_sizes::Formats`].
 #[derive(Debug)]
 pub struct Uploads;
 
 /// State shared by all uploads and downloads.
-pub(crate) struct Files {
+pub(crate) struct UploadsState {
     pub(crate) objects: ObjectClient,
     pub(crate) cache: Arc<EdgeCache>,
     pub(crate) resizer: Resizer,
@@ -44,7 +43,7 @@ impl Part for Uploads {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let memory = PictureMemory::of(node);
         let resizer = Resizer::new(node.gateway.driver.ports.clone(), node.need(), memory);
-        let files = Arc::new(Files { objects: node.need(), cache: node.need(), resizer });
+        let files = Arc::new(UploadsState { objects: node.need(), cache: node.need(), resizer });
         node.adapter(upload::UPLOAD, &files, upload::serve);
         node.adapter(show::SHOW, &files, show::serve);
         node.adapter(tus::COLLECTION, &files, tus::serve);
@@ -57,7 +56,7 @@ impl Part for Uploads {
     }
 }
 
-impl Files {
+impl UploadsState {
     /// Lets in the request of an account.
     pub(crate) async fn enter(&self, request: &AdapterRequest) -> Result<Uploader, Problem> {
         let pass =

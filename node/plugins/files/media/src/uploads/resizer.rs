@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::image_sizes::{Formats, ImageError, Output, decoding_bytes, pixels, resize};
+use crate::image_sizes::{
+    Formats, ImageError, PictureOutputFormat, decoding_bytes, pixels, resize,
+};
 use bytes::{Bytes, BytesMut};
 use entity::Problem;
 use files::media::api::{AnySize, CustomSize};
@@ -27,9 +29,9 @@ pub(crate) struct Resizer {
 
 /// What is made.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Made {
+pub(crate) struct ResizedPicture {
     pub(crate) size: CustomSize,
-    pub(crate) output: Output,
+    pub(crate) output: PictureOutputFormat,
 }
 
 impl Resizer {
@@ -60,7 +62,7 @@ impl Resizer {
     pub(crate) async fn resize(
         &self,
         source: blobs::ByteStream,
-        made: Made,
+        made: ResizedPicture,
         deadline: Instant,
     ) -> Result<Bytes, Problem> {
         let (resized, _permit) =

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::image_sizes::Output;
+use crate::image_sizes::PictureOutputFormat;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
@@ -14,8 +14,8 @@ use blobs::FileStorage;
 use entity::digest::{hex, sha256};
 use entity::{Caller, Operating, Operation, Problem, Stop};
 use files::media::api::{
-    AnySize, FileAudience, FileId, FileState, FindFileError, LibraryId, Located, ReadFile, Size,
-    Stored, cache_tag,
+    AnySize, FileAudience, FileId, FileObject, FileState, FindFileError, LibraryId, Located,
+    ReadFile, Size, cache_tag,
 };
 use files::media::find_file::FindFile;
 use gateway::adapter::{Adapter, AdapterRequest};
@@ -28,11 +28,11 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use proxy::LocalOnly;
 use tokio::time::Instant;
 
-use crate::uploads::Files;
+use crate::uploads::UploadsState;
 use crate::uploads::access::{REVALIDATED, authorize, enter, restrict, viewer_key};
 use crate::uploads::object_bytes::{ObjectBytes, ascii};
 use crate::uploads::original::{ORIGINAL_PRIVATE, may_hold_location};
-use crate::uploads::resizer::Made;
+use crate::uploads::resizer::ResizedPicture;
 
 /// Shows files.
 pub(crate) const SHOW: Adapter =
@@ -56,7 +56,7 @@ const AVIF: &str = "image/avif";
 const WEBP: &str = "image/webp";
 
 pub(crate) async fn serve(
-    files: Arc<Files>,
+    files: Arc<UploadsState>,
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
@@ -100,7 +100,7 @@ pub(crate) async fn serve(
 
 /// Serves a file to its owner as it was uploaded, past the edge cache. `file` is its address without the size.
 async fn serve_upload(
-    files: &Files,
+    files: &UploadsState,
     mut pass: Pass,
     file: &str,
     headers: &HeaderMap,
@@ -119,7 +119,7 @@ async fn serve_upload(
     let (view, original) = pass.run(own).await?;
 
     let storage = FileStorage::new(files.objects.clone());
-    let key = Stored::Upload.key(find.file);
+    let key = FileObject::Upload.key(find.file);
     let shown = if let Some(found) = storage.find(find.owner, key.clone()).await? {
         let upload =
             Located { key, content_type: view.content_type, name: view.name, picture: None };
@@ -151,7 +151,7 @@ fn cached(head: &Parts, has_avif: bool) -> Request {
 }
 
 async fn attempt(
-    files: &Files,
+    files: &UploadsState,
     pass: &Pass,
     (find, audience): (FindFile, FileAudience),
     headers: &HeaderMap,
@@ -182,7 +182,7 @@ fn locate(find: &FindFile, cx: &mut Operating<'_>) -> Result<(Located, bool), St
     if size == AnySize::Named(Size::Original) && *cx.caller() == Caller::Account(owner.0) {
         let own = cx.ask(&LibraryId(owner), &ReadFile { file })?.or(Err(FindFileError::Unknown))?;
         if own.state == FileState::Unreadable {
-            let (key, content_type) = (Stored::Upload.key(file), own.content_type);
+            let (key, content_type) = (FileObject::Upload.key(file), own.content_type);
             return Ok((Located { key, content_type, name: own.name, picture: None }, true));
         }
     }
@@ -191,7 +191,7 @@ fn locate(find: &FindFile, cx: &mut Operating<'_>) -> Result<(Located, bool), St
 
 /// Finds what is stored, and makes what is not.
 async fn open(
-    files: &Files,
+    files: &UploadsState,
     pass: &Pass,
     (find, audience): (&FindFile, FileAudience),
     located: &Located,
@@ -232,9 +232,10 @@ async fn open(
     let AnySize::Custom(size) = find.size else {
         return Ok(ObjectBytes::of(storage, found, 0..bytes, described));
     };
-    let output = if find.takes_webp { Output::Webp } else { Output::Jpeg };
+    let output =
+        if find.takes_webp { PictureOutputFormat::Webp } else { PictureOutputFormat::Jpeg };
     let source = storage.read(&found, 0..bytes);
-    let made = files.resizer.resize(source, Made { size, output }, deadline).await?;
+    let made = files.resizer.resize(source, ResizedPicture { size, output }, deadline).await?;
     let tag = format!("{version}-{size}-{}", located.content_type);
     Ok(ObjectBytes::made(made, tag, described))
 }

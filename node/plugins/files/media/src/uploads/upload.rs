@@ -13,7 +13,7 @@ use blobs::{FileName, FileStorage};
 use bytes::Bytes;
 use entity::{Problem, Refusal};
 use files::media::api::{
-    AddFile, AddFileError, CheckUpload, FILE_BYTES_MAX, FileId, FileView, LibraryId, Stored,
+    AddFile, AddFileError, CheckUpload, FILE_BYTES_MAX, FileId, FileObject, FileView, LibraryId,
 };
 use futures::stream::{BoxStream, try_unfold};
 use futures::{StreamExt, TryStreamExt};
@@ -24,7 +24,7 @@ use gateway::query::parameters;
 use ring::digest::{Context, SHA256};
 use tokio::time::timeout;
 
-use crate::uploads::{Files, Uploader};
+use crate::uploads::{Uploader, UploadsState};
 
 /// Takes uploads.
 pub(crate) const UPLOAD: Adapter =
@@ -37,7 +37,7 @@ pub(crate) const NAME: &str = "file";
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) async fn serve(
-    files: Arc<Files>,
+    files: Arc<UploadsState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -83,7 +83,7 @@ async fn attempt(
         let check = CheckUpload { name: add.name.clone(), bytes: length(&head.headers) };
         pass.run_anew(|cx| Ok(cx.ask(&LibraryId(owner), &check)??)).await?;
         storage.check_room(owner, check.bytes.unwrap_or(0)).await?;
-        add.bytes = storage.write(stored, Stored::Upload, &mut body).await?;
+        add.bytes = storage.write(stored, FileObject::Upload, &mut body).await?;
     }
     drop(body);
 
@@ -105,7 +105,7 @@ async fn attempt(
     };
     if is_unused
         && !is_repeat
-        && let Err(error) = storage.delete(stored, [Stored::Upload]).await
+        && let Err(error) = storage.delete(stored, [FileObject::Upload]).await
     {
         tracing::warn!(trace = %arrival.trace, error = error.detail, "deleting an unused upload failed");
     }

@@ -14,9 +14,9 @@ use crate::video::failure::AttemptError;
 
 /// The chunks that this node is encoding.
 #[derive(Default)]
-pub(crate) struct Chunks(Shared<BTreeMap<(VideoId, u16), Weak<Semaphore>>>);
+pub(crate) struct ActiveChunks(Shared<BTreeMap<(VideoId, u16), Weak<Semaphore>>>);
 
-impl Chunks {
+impl ActiveChunks {
     /// Waits until no other task encodes a chunk. That task has made this one's rendition too, unless it has failed.
     pub(crate) async fn turn(&self, video: VideoId, chunk: u16) -> OwnedSemaphorePermit {
         let turns = self.0.with(|chunks| {

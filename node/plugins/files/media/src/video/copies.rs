@@ -1,11 +1,10 @@
 //! Copies of uploaded files on the disk of this node: `media-worker` seeks in them. All tasks of a video share one.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
+use std::{fs, io};
 
 use blobs::ByteStream;
 use files::videos::api::VideoId;
@@ -21,7 +20,7 @@ use crate::video::failure::AttemptError;
 const ROOM_MIB: u32 = 10_000;
 
 /// The copies of a node.
-pub(crate) struct Copies {
+pub(crate) struct SourceCache {
     folder: PathBuf,
     /// What is left free on the disk, in bytes.
     free_bytes_min: u64,
@@ -41,12 +40,12 @@ pub(crate) struct LocalCopy {
 }
 
 /// An uploaded file.
-pub(crate) struct Source {
+pub(crate) struct UploadedSource {
     pub(crate) size: u64,
     pub(crate) bytes: ByteStream,
 }
 
-impl Copies {
+impl SourceCache {
     /// Opens a folder for copies, and removes what an earlier process has left there.
     pub(crate) fn open(folder: PathBuf, free_bytes_min: u64) -> io::Result<Self> {
         match fs::remove_dir_all(&folder) {
@@ -62,7 +61,7 @@ impl Copies {
     pub(crate) async fn copy(
         &self,
         video: VideoId,
-        source: impl Future<Output = Result<Source, AttemptError>>,
+        source: impl Future<Output = Result<UploadedSource, AttemptError>>,
     ) -> Result<Arc<LocalCopy>, AttemptError> {
         let copy = self.used.with(|used| {
             used.retain(|_, it| it.strong_count() > 0);
@@ -85,7 +84,7 @@ impl Copies {
 
     async fn write(
         &self,
-        Source { size, mut bytes }: Source,
+        UploadedSource { size, mut bytes }: UploadedSource,
         to: &Path,
     ) -> Result<OwnedSemaphorePermit, AttemptError> {
         let mib = u32::try_from(size >> 20).unwrap_or(u32::MAX).saturating_add(1).min(ROOM_MIB);
@@ -150,12 +149,12 @@ mod tests {
         std::env::temp_dir().join(format!("roost-copies-{}-{name}", std::process::id()))
     }
 
-    fn source(text: &'static str) -> Ready<Result<Source, AttemptError>> {
+    fn source(text: &'static str) -> Ready<Result<UploadedSource, AttemptError>> {
         let bytes = stream::iter([Ok(text.into())]).boxed();
-        ready(Ok(Source { size: text.len() as u64, bytes }))
+        ready(Ok(UploadedSource { size: text.len() as u64, bytes }))
     }
 
-    fn nothing() -> Ready<Result<Source, AttemptError>> {
+    fn nothing() -> Ready<Result<UploadedSource, AttemptError>> {
         ready(Err(AttemptError::NoFile))
     }
 
@@ -170,7 +169,7 @@ mod tests {
         let folder = folder("shared");
         fs::create_dir_all(&folder).unwrap();
         fs::write(folder.join("left"), "by an earlier process").unwrap();
-        let copies = Copies::open(folder.clone(), 0).unwrap();
+        let copies = SourceCache::open(folder.clone(), 0).unwrap();
         let files = || fs::read_dir(&folder).unwrap().count();
         assert_eq!(files(), 0);
 
@@ -189,7 +188,7 @@ mod tests {
     #[tokio::test]
     async fn copies_keep_within_their_room() {
         let folder = folder("room");
-        let mut copies = Copies::open(folder.clone(), 0).unwrap();
+        let mut copies = SourceCache::open(folder.clone(), 0).unwrap();
         copies.room = Arc::new(Semaphore::new(1));
         let first = copies.copy(CLIP, source("a clip")).await.unwrap();
         let mut second = Box::pin(copies.copy(FILM, source("a film")));
@@ -197,7 +196,7 @@ mod tests {
         drop(first);
         assert_eq!(text(&second.await.unwrap()), "a film");
 
-        let copies = Copies::open(folder.clone(), u64::MAX).unwrap();
+        let copies = SourceCache::open(folder.clone(), u64::MAX).unwrap();
         let full = copies.copy(CLIP, source("a clip")).await;
         assert!(matches!(full, Err(AttemptError::DiskFull(1..))), "{full:?}");
         fs::remove_dir(folder).unwrap();

@@ -41,7 +41,7 @@ const PREVIEW_PERIOD_MS: u64 = 2_000;
 
 /// An order with its limits.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Limited {
+pub(crate) struct LimitedOrder {
     pub(crate) order: Order,
     /// How long the process may take.
     pub(crate) timeout: Duration,
@@ -50,14 +50,14 @@ pub(crate) struct Limited {
 }
 
 /// The order for a task. None if the plan has no such task.
-pub(crate) fn order(task: TaskId, plan: Option<&Plan>) -> Option<Limited> {
+pub(crate) fn order(task: TaskId, plan: Option<&Plan>) -> Option<LimitedOrder> {
     if task == TaskId::Probe {
-        return Some(Limited { order: Order::Probe, timeout: TIMEOUT_MIN, bytes_max: 0 });
+        return Some(LimitedOrder { order: Order::Probe, timeout: TIMEOUT_MIN, bytes_max: 0 });
     }
     let plan = plan?;
     let whole = Duration::from_millis(plan.source.duration_ms);
     let reading = whole * READING_FACTOR;
-    let limited = |order, duration: Duration, bytes| Limited {
+    let limited = |order, duration: Duration, bytes| LimitedOrder {
         order,
         timeout: (TIMEOUT_MIN + duration).min(TIMEOUT_MAX),
         bytes_max: WRITTEN_BYTES_MIN + bytes,
@@ -85,7 +85,7 @@ pub(crate) fn order(task: TaskId, plan: Option<&Plan>) -> Option<Limited> {
 }
 
 /// One order for an order and those that encode the same frames in other sizes, and how long it may take.
-pub(crate) fn together(first: &Limited, later: &[Limited]) -> (Order, Duration) {
+pub(crate) fn together(first: &LimitedOrder, later: &[LimitedOrder]) -> (Order, Duration) {
     if later.is_empty() {
         return (first.order.clone(), first.timeout);
     }

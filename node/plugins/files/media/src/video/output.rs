@@ -9,19 +9,19 @@ use bytes::Bytes;
 use files::videos::api::Outcome;
 use futures::Stream;
 use futures::stream::unfold;
-use transcode::{Frame, Order};
+use transcode::{Order, OutputFrameMessage};
 
-use crate::video::order::{Limited, together};
+use crate::video::order::{LimitedOrder, together};
 use crate::video::outcome::{HEADER_BYTES_MAX, Written, outcome};
-use crate::video::process::{Process, ProcessError};
+use crate::video::process::{MediaWorkerProcess, ProcessError};
 
 /// What a process makes of an order.
-pub(crate) struct Output<P> {
-    process: Process,
+pub(crate) struct TranscodeOutput<P> {
+    process: MediaWorkerProcess,
     order: Order,
     bytes_max: u64,
     /// Orders that the process answers after this one.
-    later: vec::IntoIter<Limited>,
+    later: vec::IntoIter<LimitedOrder>,
     /// Callback for progress, in thousandths.
     progress: P,
     written: Written,
@@ -30,31 +30,31 @@ pub(crate) struct Output<P> {
 }
 
 /// The next event from a process.
-enum Next {
+enum ProcessEvent {
     Data(Bytes),
     Ended(Outcome),
 }
 
-impl<P: FnMut(u16) + Send> Output<P> {
+impl<P: FnMut(u16) + Send> TranscodeOutput<P> {
     /// Starts a process for an order, and for those that encode the same frames in other sizes.
     pub(crate) fn start(
         program: &Path,
-        (limited, later): (Limited, Vec<Limited>),
+        (limited, later): (LimitedOrder, Vec<LimitedOrder>),
         file: File,
         progress: P,
     ) -> Result<Self, ProcessError> {
         let (all, timeout) = together(&limited, &later);
         let argument = serde_json::to_string(&all).expect("an order has string keys only");
-        let process = Process::start(program, &argument, file, timeout);
+        let process = MediaWorkerProcess::start(program, &argument, file, timeout);
         let process = process.map_err(ProcessError::System)?;
-        let (Limited { order, bytes_max, .. }, later) = (limited, later.into_iter());
+        let (LimitedOrder { order, bytes_max, .. }, later) = (limited, later.into_iter());
         let written = Written::default();
         Ok(Self { process, order, bytes_max, later, progress, written, ended: None })
     }
 
     /// Turns to the next order, once the one before is made.
     pub(crate) fn go_on(&mut self) {
-        let Limited { order, bytes_max, .. } = self.later.next().expect("it was ordered");
+        let LimitedOrder { order, bytes_max, .. } = self.later.next().expect("it was ordered");
         (self.order, self.bytes_max, self.written) = (order, bytes_max, Written::default());
     }
 
@@ -75,8 +75,8 @@ impl<P: FnMut(u16) + Send> Output<P> {
 
     async fn next(&mut self) -> Option<io::Result<Bytes>> {
         let ended = match self.read().await {
-            Ok(Next::Data(bytes)) => return Some(Ok(bytes)),
-            Ok(Next::Ended(outcome)) => Ok(outcome),
+            Ok(ProcessEvent::Data(bytes)) => return Some(Ok(bytes)),
+            Ok(ProcessEvent::Ended(outcome)) => Ok(outcome),
             Err(error) => Err(error),
         };
         let is_made = matches!(ended, Ok(Outcome::Made(_)));
@@ -84,11 +84,11 @@ impl<P: FnMut(u16) + Send> Output<P> {
         (!is_made).then(|| Err(io::Error::other("nothing was made")))
     }
 
-    async fn read(&mut self) -> Result<Next, ProcessError> {
+    async fn read(&mut self) -> Result<ProcessEvent, ProcessError> {
         loop {
             match self.process.next().await? {
-                Frame::Progress(thousandths) => (self.progress)(thousandths),
-                Frame::Data(data) => {
+                OutputFrameMessage::Progress(thousandths) => (self.progress)(thousandths),
+                OutputFrameMessage::Data(data) => {
                     let Written { bytes, start } = &mut self.written;
                     *bytes += data.len() as u64;
                     if *bytes > self.bytes_max {
@@ -97,11 +97,11 @@ impl<P: FnMut(u16) + Send> Output<P> {
                     }
                     let wanted = data.len().min(HEADER_BYTES_MAX - start.len());
                     start.extend_from_slice(&data[..wanted]);
-                    return Ok(Next::Data(data.into()));
+                    return Ok(ProcessEvent::Data(data.into()));
                 }
-                Frame::Report(report) => {
+                OutputFrameMessage::Report(report) => {
                     let outcome = outcome(&self.order, report, &self.written);
-                    return outcome.map(Next::Ended).map_err(ProcessError::Protocol);
+                    return outcome.map(ProcessEvent::Ended).map_err(ProcessError::Protocol);
                 }
             }
         }
@@ -121,19 +121,23 @@ mod tests {
     /// Speaks the protocol, and does what the file says.
     const FAKE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/media-worker.sh");
 
-    fn start(program: &str, file: &str, seconds: u64) -> Result<Output<fn(u16)>, ProcessError> {
+    fn start(
+        program: &str,
+        file: &str,
+        seconds: u64,
+    ) -> Result<TranscodeOutput<fn(u16)>, ProcessError> {
         let place = std::env::temp_dir().join(format!("roost-video-{}-{file}", std::process::id()));
         fs::write(&place, format!("{file}\n")).unwrap();
         let opened = File::open(&place).unwrap();
         fs::remove_file(place).unwrap();
         let order = Order::Captions { stream: 2 };
         let timeout = Duration::from_secs(seconds);
-        let limited = Limited { order, timeout, bytes_max: 1_000 };
-        Output::start(Path::new(program), (limited, Vec::new()), opened, |_| {})
+        let limited = LimitedOrder { order, timeout, bytes_max: 1_000 };
+        TranscodeOutput::start(Path::new(program), (limited, Vec::new()), opened, |_| {})
     }
 
     /// What a stream has yielded, and whether it has ended well.
-    async fn read(output: &mut Output<fn(u16)>) -> (Vec<u8>, bool) {
+    async fn read(output: &mut TranscodeOutput<fn(u16)>) -> (Vec<u8>, bool) {
         let (mut stream, mut read) = (Box::pin(output.stream()), Vec::new());
         while let Some(next) = stream.next().await {
             match next {

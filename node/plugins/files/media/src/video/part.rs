@@ -16,8 +16,8 @@ use tokio::runtime::Handle;
 use transcode::frame::FRAME_BYTES_MAX;
 use transcode::{CHECK, Checked, PROGRAM};
 
-use crate::video::chunks::Chunks;
-use crate::video::copies::Copies;
+use crate::video::chunks::ActiveChunks;
+use crate::video::copies::SourceCache;
 use crate::video::stills;
 use crate::video::worker::{VideoWorker, worker};
 
@@ -47,7 +47,7 @@ impl Part for Video {
     /// Without a `media-worker` that works it only logs that: other nodes serve the queue.
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let folder = node.config.data.join("videos");
-        let copies = Copies::open(folder.clone(), node.config.disk_free_min_mib << 20);
+        let copies = SourceCache::open(folder.clone(), node.config.disk_free_min_mib << 20);
         let copies = copies.map_err(|error| OpenError::Io(folder.display().to_string(), error))?;
         let Some(program) = self.worker.or_else(|| find_program(PROGRAM)) else {
             tracing::info!(
@@ -65,7 +65,7 @@ impl Part for Video {
             let fitting = u32::try_from(fitting).unwrap_or(u32::MAX);
             let at_once = if self.processes == 0 { fitting } else { self.processes };
             let storage = FileStorage::new(node.need());
-            let videos = VideoWorker { program, copies, storage, chunks: Chunks::default() };
+            let videos = VideoWorker { program, copies, storage, chunks: ActiveChunks::default() };
             node.workers.push(worker(videos, at_once));
         }
         Ok(())

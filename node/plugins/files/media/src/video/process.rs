@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, getpriority_process, kill_process_group, setp
 use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::process::{Child, ChildStderr, ChildStdout};
 use tokio::time::{Sleep, sleep};
-use transcode::Frame;
+use transcode::OutputFrameMessage;
 use transcode::frame::{FRAME_BYTES_MAX, decode};
 
 /// How much a process gives way to the node, as `nice` counts it: 0 is not at all, 19 is most.
@@ -21,12 +21,12 @@ pub const NICENESS: i32 = 10;
 const SAID_BYTES_MAX: usize = 2_000;
 
 /// A process that runs. Dropped, it is killed.
-pub(crate) struct Process {
+pub(crate) struct MediaWorkerProcess {
     // Before the child: its id is its own until it has been waited for.
-    group: Group,
+    group: ProcessGroup,
     child: Child,
     output: BufReader<ChildStdout>,
-    said: Said,
+    said: StderrTail,
     deadline: Pin<Box<Sleep>>,
 }
 
@@ -47,7 +47,7 @@ pub(crate) enum ProcessError {
     Protocol(String),
 }
 
-impl Process {
+impl MediaWorkerProcess {
     /// Starts a program with an argument, an empty environment, a file as standard input, and a timeout.
     ///
     /// `media-worker` ends with the thread that has started it: call this from a task, not from a blocking thread.
@@ -59,16 +59,16 @@ impl Process {
     ) -> io::Result<Self> {
         let mut child =
             confine::command(program).arg(argument).stdin(file).process_group(0).spawn()?;
-        let group = Group(child.id().and_then(|it| Pid::from_raw(it.cast_signed())));
+        let group = ProcessGroup(child.id().and_then(|it| Pid::from_raw(it.cast_signed())));
         // Threads that it starts later inherit it. A node that is nicer still may not ask for less.
         setpriority_process(group.0, getpriority_process(None)?.max(NICENESS))?;
         let output = BufReader::new(child.stdout.take().expect("it is piped"));
-        let said = Said { from: child.stderr.take(), last: Vec::new() };
+        let said = StderrTail { from: child.stderr.take(), last: Vec::new() };
         Ok(Self { group, child, output, said, deadline: Box::pin(sleep(timeout)) })
     }
 
     /// Reads the next frame.
-    pub(crate) async fn next(&mut self) -> Result<Frame, ProcessError> {
+    pub(crate) async fn next(&mut self) -> Result<OutputFrameMessage, ProcessError> {
         match self.read().await? {
             Ok(frame) => Ok(frame),
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(self.end().await),
@@ -77,7 +77,7 @@ impl Process {
     }
 
     /// Reads the next frame, as far as there is one in time.
-    async fn read(&mut self) -> Result<io::Result<Frame>, ProcessError> {
+    async fn read(&mut self) -> Result<io::Result<OutputFrameMessage>, ProcessError> {
         let Self { output, said, deadline, .. } = self;
         let mut frame = pin!(read_frame(output));
         loop {
@@ -128,9 +128,9 @@ fn is_stopped_from_outside(status: ExitStatus) -> bool {
 }
 
 /// The process group that a child leads. Dropped, all of its processes are killed.
-struct Group(Option<Pid>);
+struct ProcessGroup(Option<Pid>);
 
-impl Drop for Group {
+impl Drop for ProcessGroup {
     fn drop(&mut self) {
         if let Some(leader) = self.0 {
             // One that has ended by itself needs no signal.
@@ -140,13 +140,13 @@ impl Drop for Group {
 }
 
 /// Standard error of a process.
-struct Said {
+struct StderrTail {
     /// None once it is closed.
     from: Option<ChildStderr>,
     last: Vec<u8>,
 }
 
-impl Said {
+impl StderrTail {
     /// Keeps what comes next. Waits for ever when nothing can come any more.
     async fn listen(&mut self) {
         if self.from.is_none() {
@@ -169,7 +169,7 @@ impl Said {
     }
 }
 
-async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Frame> {
+async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> io::Result<OutputFrameMessage> {
     let kind = from.read_u8().await?;
     let length = from.read_u32().await? as usize;
     if length > FRAME_BYTES_MAX {

@@ -6,11 +6,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use images::limits::{SHOWN_PIXELS_MAX, SIDE_MAX};
-use images::{Decoded, Format, ImageError, Pixels};
+use images::{DecodedImage, ImageError, InputFormat, Pixels};
 use rustix::fs::{MemfdFlags, memfd_create};
-use transcode::{Frame, MadeStill, Order, Report, StillFormat, StillOrder};
+use transcode::{MadeStill, Order, OutputFrameMessage, Report, StillFormat, StillOrder};
 
-use crate::video::process::{Process, ProcessError};
+use crate::video::process::{MediaWorkerProcess, ProcessError};
 
 /// Largest encoded picture, and largest ICC profile, in bytes.
 const ENCODED_BYTES_MAX: usize = 16 << 20;
@@ -48,14 +48,16 @@ pub(crate) async fn decode(
     file: &[u8],
     memory_bytes_max: Option<u64>,
     timeout: Duration,
-) -> io::Result<Result<Decoded, String>> {
-    let format = match Format::of(file) {
-        Some(Format::Bmp) => StillFormat::Bmp,
-        Some(Format::Heif) => StillFormat::Heif,
-        Some(Format::Jpeg) => StillFormat::Jpeg,
-        Some(Format::Png) => StillFormat::Png,
-        Some(Format::Tiff) => StillFormat::Tiff,
-        Some(Format::Gif | Format::Webp) | None => return Ok(Err(ImageError::Format.to_string())),
+) -> io::Result<Result<DecodedImage, String>> {
+    let format = match InputFormat::of(file) {
+        Some(InputFormat::Bmp) => StillFormat::Bmp,
+        Some(InputFormat::Heif) => StillFormat::Heif,
+        Some(InputFormat::Jpeg) => StillFormat::Jpeg,
+        Some(InputFormat::Png) => StillFormat::Png,
+        Some(InputFormat::Tiff) => StillFormat::Tiff,
+        Some(InputFormat::Gif | InputFormat::Webp) | None => {
+            return Ok(Err(ImageError::Format.to_string()));
+        }
     };
     let pixels_max = u32::try_from(SHOWN_PIXELS_MAX).expect("it is some millions");
     let order =
@@ -77,29 +79,37 @@ pub(crate) async fn decode(
     Ok(Err("The picture cannot be decoded; it may be damaged.".to_owned()))
 }
 
-fn decoded(made: MadeStill, mut rgba: Vec<u8>) -> Option<Decoded> {
+fn decoded(made: MadeStill, mut rgba: Vec<u8>) -> Option<DecodedImage> {
     let MadeStill { width, height, primaries } = made;
     let bytes = (width as usize).checked_mul(height as usize)?.checked_mul(PIXEL_BYTES)?;
     let profile = rgba.get(bytes..)?.to_vec();
     rgba.truncate(bytes);
-    Some(Decoded { width, height, rgba, profile, primaries })
+    Some(DecodedImage { width, height, rgba, profile, primaries })
 }
 
-fn start(program: &Path, order: &Order, input: &[u8], timeout: Duration) -> io::Result<Process> {
+fn start(
+    program: &Path,
+    order: &Order,
+    input: &[u8],
+    timeout: Duration,
+) -> io::Result<MediaWorkerProcess> {
     let mut file = File::from(memfd_create("picture", MemfdFlags::CLOEXEC)?);
     file.write_all(input)?;
     file.rewind()?;
-    Process::start(program, &serde_json::to_string(order)?, file, timeout)
+    MediaWorkerProcess::start(program, &serde_json::to_string(order)?, file, timeout)
 }
 
 /// All that a process writes, and its report.
-async fn read(process: &mut Process, bytes_max: usize) -> Result<(Vec<u8>, Report), ProcessError> {
+async fn read(
+    process: &mut MediaWorkerProcess,
+    bytes_max: usize,
+) -> Result<(Vec<u8>, Report), ProcessError> {
     let mut written = Vec::new();
     while written.len() <= bytes_max {
         match process.next().await? {
-            Frame::Progress(_) => {}
-            Frame::Data(data) => written.extend(data),
-            Frame::Report(report) => return Ok((written, report)),
+            OutputFrameMessage::Progress(_) => {}
+            OutputFrameMessage::Data(data) => written.extend(data),
+            OutputFrameMessage::Report(report) => return Ok((written, report)),
         }
     }
     Err(ProcessError::Protocol(format!("more than {bytes_max} bytes")))

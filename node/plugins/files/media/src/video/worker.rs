@@ -12,7 +12,7 @@ use base::jobs::api::{Backoff, QueueSettings};
 use blobs::FileStorage;
 use blobs::file_storage::is_quota;
 use entity::{Id, Problem};
-use files::media::api::Stored;
+use files::media::api::FileObject;
 use files::videos::api::{
     NoteTask, Outcome, ReadPlan, TaskId, TaskNoted, UnknownVideoError, VideoId, VideoJob, Work,
     queue,
@@ -24,12 +24,12 @@ use runtime::calls::{ask, call};
 use tasks::NodeContext;
 use tokio::time::sleep;
 
-use crate::video::chunks::{Chunks, other_renditions};
-use crate::video::copies::{Copies, Source};
+use crate::video::chunks::{ActiveChunks, other_renditions};
+use crate::video::copies::{SourceCache, UploadedSource};
 use crate::video::failure::AttemptError;
 use crate::video::order::{TIMEOUT_MAX, order};
 use crate::video::outcome::failed;
-use crate::video::output::Output;
+use crate::video::output::TranscodeOutput;
 use crate::video::process::ProcessError;
 
 /// Attempts at a task whose process fails: a file that ends it does so every time. What the file has not caused is tried
@@ -55,9 +55,9 @@ const THOUSANDTHS: u64 = 1_000;
 pub(crate) struct VideoWorker {
     /// The path of `media-worker`.
     pub(crate) program: PathBuf,
-    pub(crate) copies: Copies,
+    pub(crate) copies: SourceCache,
     pub(crate) storage: FileStorage,
-    pub(crate) chunks: Chunks,
+    pub(crate) chunks: ActiveChunks,
 }
 
 /// The worker of videos.
@@ -135,7 +135,7 @@ impl VideoWorker {
             (limited(task)?, others.iter().map(|it| limited(*it)).collect::<Result<_, _>>()?);
         let copy = self.copies.copy(video.video, self.upload(video.owner, video.video)).await?;
         let progress = |done: u16| handle.progress(done.into(), Some(THOUSANDTHS));
-        let output = Output::start(&self.program, orders, copy.read()?, progress);
+        let output = TranscodeOutput::start(&self.program, orders, copy.read()?, progress);
         let mut output = output.map_err(AttemptError::Process)?;
         let made = async {
             let mut is_made = self.make(video, task, &mut output, handle).await?;
@@ -158,7 +158,7 @@ impl VideoWorker {
         &self,
         video: VideoJob,
         task: TaskId,
-        output: &mut Output<impl FnMut(u16) + Send>,
+        output: &mut TranscodeOutput<impl FnMut(u16) + Send>,
         handle: &JobHandle,
     ) -> Result<bool, AttemptError> {
         let attempt = self.storage.id();
@@ -193,7 +193,7 @@ impl VideoWorker {
         &self,
         VideoJob { owner, video, .. }: VideoJob,
         (task, attempt): (TaskId, Id),
-        output: &mut Output<impl FnMut(u16) + Send>,
+        output: &mut TranscodeOutput<impl FnMut(u16) + Send>,
         handle: &JobHandle,
     ) -> Result<Option<Outcome>, AttemptError> {
         let mut is_stopped = false;
@@ -222,12 +222,12 @@ impl VideoWorker {
     }
 
     /// The file as it was uploaded.
-    async fn upload(&self, owner: UserId, video: VideoId) -> Result<Source, AttemptError> {
-        let key = Stored::Upload.key(video.0);
+    async fn upload(&self, owner: UserId, video: VideoId) -> Result<UploadedSource, AttemptError> {
+        let key = FileObject::Upload.key(video.0);
         let found = self.storage.find(owner, key).await.map_err(AttemptError::Storage)?;
         let found = found.ok_or(AttemptError::NoFile)?;
         let size = found.size();
-        Ok(Source { size, bytes: self.storage.read(&found, 0..size) })
+        Ok(UploadedSource { size, bytes: self.storage.read(&found, 0..size) })
     }
 
     async fn delete_all(

@@ -41,10 +41,10 @@ pub enum Encoding {
 
 /// Spans or log lines, by their resource and scope.
 #[derive(Clone, Debug)]
-pub struct Batch(pub(crate) Request);
+pub struct Batch(pub(crate) ExportRequest);
 
 #[derive(Clone, Debug)]
-pub(crate) enum Request {
+pub(crate) enum ExportRequest {
     Traces(ExportTraceServiceRequest),
     Logs(ExportLogsServiceRequest),
 }
@@ -93,8 +93,8 @@ impl Batch {
     /// [`DecodeError`]
     pub fn decode(signal: Signal, encoding: Encoding, bytes: &[u8]) -> Result<Self, DecodeError> {
         Ok(Self(match signal {
-            Signal::Traces => Request::Traces(decode(encoding, bytes)?),
-            Signal::Logs => Request::Logs(decode(encoding, bytes)?),
+            Signal::Traces => ExportRequest::Traces(decode(encoding, bytes)?),
+            Signal::Logs => ExportRequest::Logs(decode(encoding, bytes)?),
         }))
     }
 
@@ -105,8 +105,8 @@ impl Batch {
     /// The bytes are damaged.
     pub fn decode_stored(signal: Signal, bytes: &[u8]) -> Result<Self, DecodeError> {
         Ok(Self(match signal {
-            Signal::Traces => Request::Traces(Message::decode(bytes)?),
-            Signal::Logs => Request::Logs(Message::decode(bytes)?),
+            Signal::Traces => ExportRequest::Traces(Message::decode(bytes)?),
+            Signal::Logs => ExportRequest::Logs(Message::decode(bytes)?),
         }))
     }
 
@@ -119,14 +119,14 @@ impl Batch {
             positions.contains(&(position - 1))
         };
         match &mut copy.0 {
-            Request::Traces(request) => request.resource_spans.retain_mut(|group| {
+            ExportRequest::Traces(request) => request.resource_spans.retain_mut(|group| {
                 group.scope_spans.retain_mut(|it| {
                     it.spans.retain(|_| is_kept());
                     !it.spans.is_empty()
                 });
                 !group.scope_spans.is_empty()
             }),
-            Request::Logs(request) => request.resource_logs.retain_mut(|group| {
+            ExportRequest::Logs(request) => request.resource_logs.retain_mut(|group| {
                 group.scope_logs.retain_mut(|it| {
                     it.log_records.retain(|_| is_kept());
                     !it.log_records.is_empty()
@@ -140,8 +140,8 @@ impl Batch {
     /// Encodes it as Protobuf.
     pub fn encode(&self) -> Vec<u8> {
         match &self.0 {
-            Request::Traces(request) => request.encode_to_vec(),
-            Request::Logs(request) => request.encode_to_vec(),
+            ExportRequest::Traces(request) => request.encode_to_vec(),
+            ExportRequest::Logs(request) => request.encode_to_vec(),
         }
     }
 }

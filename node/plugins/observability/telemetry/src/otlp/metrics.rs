@@ -123,15 +123,15 @@ pub struct Point {
 
 /// What is left of a batch of metrics.
 #[derive(Debug, Default)]
-pub struct Points {
+pub struct AcceptedPoints {
     /// In the order of the batch.
     pub points: Vec<Point>,
-    /// How many were rejected, for [`Points::WHY_REJECTED`].
+    /// How many were rejected, for [`AcceptedPoints::WHY_REJECTED`].
     pub rejected: u64,
 }
 
 /// What all types of data points have: attributes, start and time, flags, value and sum, buckets.
-struct Sent(Vec<KeyValue>, [u64; 2], u32, [f64; 2], Vec<Bucket>);
+struct RawDataPoint(Vec<KeyValue>, [u64; 2], u32, [f64; 2], Vec<Bucket>);
 
 /// Whether a name is one that a received metric, or the count or sum of one, can have.
 pub fn is_received(name: &str) -> bool {
@@ -140,7 +140,7 @@ pub fn is_received(name: &str) -> bool {
         && underscored(name) == name
 }
 
-impl Points {
+impl AcceptedPoints {
     /// Why points are rejected.
     pub const WHY_REJECTED: &str = "A data point needs a finite value, a time within an hour of now, a name of at \
         most 100 bytes, at most 32 labels of 1 KiB in all, and at most 160 buckets. A batch has at most 20,000.";
@@ -226,7 +226,7 @@ impl Points {
     }
 }
 
-impl Sent {
+impl RawDataPoint {
     /// None if it is beyond the limits.
     fn point(self, shared: &Point, now: Time) -> Option<Point> {
         let Self(own, times, _, [value, sum], buckets) = self;
@@ -255,13 +255,13 @@ impl Sent {
     }
 }
 
-fn number(it: NumberDataPoint) -> Sent {
+fn number(it: NumberDataPoint) -> RawDataPoint {
     let value = match it.value {
         Some(Number::AsDouble(value)) => value,
         Some(Number::AsInt(value)) => float(value),
         None => f64::NAN,
     };
-    Sent(
+    RawDataPoint(
         it.attributes,
         [it.start_time_unix_nano, it.time_unix_nano],
         it.flags,
@@ -270,23 +270,23 @@ fn number(it: NumberDataPoint) -> Sent {
     )
 }
 
-fn summary(it: SummaryDataPoint) -> Sent {
+fn summary(it: SummaryDataPoint) -> RawDataPoint {
     let times = [it.start_time_unix_nano, it.time_unix_nano];
-    Sent(it.attributes, times, it.flags, [float(it.count), it.sum], Vec::new())
+    RawDataPoint(it.attributes, times, it.flags, [float(it.count), it.sum], Vec::new())
 }
 
-fn explicit(it: HistogramDataPoint) -> Sent {
+fn explicit(it: HistogramDataPoint) -> RawDataPoint {
     let bounds = || it.explicit_bounds.iter().copied();
     let lower = bounds().take(1).map(|it| it.min(0.0)).chain(bounds());
     let upper = bounds().chain(bounds().next_back());
     let filled = lower.zip(upper).zip(&it.bucket_counts).filter(|it| *it.1 > 0);
     let buckets = filled.map(|((low, high), count)| [low, high, float(*count)]).collect();
     let times = [it.start_time_unix_nano, it.time_unix_nano];
-    Sent(it.attributes, times, it.flags, [float(it.count), it.sum.unwrap_or(0.0)], buckets)
+    RawDataPoint(it.attributes, times, it.flags, [float(it.count), it.sum.unwrap_or(0.0)], buckets)
 }
 
 /// Merges buckets to [`SCALE_MAX`], so that their bounds stay while an SDK lowers its scale.
-fn exponential(it: ExponentialHistogramDataPoint) -> Sent {
+fn exponential(it: ExponentialHistogramDataPoint) -> RawDataPoint {
     let scale = it.scale.min(SCALE_MAX);
     let shift = it.scale.abs_diff(scale).min(i64::BITS - 1);
     let mut buckets = Vec::from_iter((it.zero_count > 0).then(|| [0.0, 0.0, float(it.zero_count)]));
@@ -304,7 +304,7 @@ fn exponential(it: ExponentialHistogramDataPoint) -> Sent {
         }));
     }
     let times = [it.start_time_unix_nano, it.time_unix_nano];
-    Sent(it.attributes, times, it.flags, [float(it.count), it.sum.unwrap_or(0.0)], buckets)
+    RawDataPoint(it.attributes, times, it.flags, [float(it.count), it.sum.unwrap_or(0.0)], buckets)
 }
 
 fn name(sent: &str, unit: &str, kind: MetricKind) -> String {
@@ -353,8 +353,8 @@ mod tests {
                 {"count": 3, "explicitBounds": [1, 2], "bucketCounts": [1, 0, 2]}]}},
             {"name": "c", "exponentialHistogram": {"dataPoints": [
                 {"count": 6, "scale": 3, "positive": {"offset": 7, "bucketCounts": [1, 2, 3]}}]}}]}]}]}"#;
-        let Points { points, rejected } =
-            Points::decode(Encoding::Json, body.as_bytes(), Time(1 << 50)).unwrap();
+        let AcceptedPoints { points, rejected } =
+            AcceptedPoints::decode(Encoding::Json, body.as_bytes(), Time(1 << 50)).unwrap();
         let shown = |it: &Point| format!("{} {} {:.2?}", it.metric.name, it.value, it.buckets);
         let expected = [
             "otel_a_sent_bytes_total 3 []",

@@ -19,7 +19,7 @@ mod sanitize;
 mod structured;
 
 pub use batch::{Batch, DecodeError, Encoding, Signal};
-pub use metrics::{Bucket, MetricId, MetricKind, Point, Points, is_received};
+pub use metrics::{AcceptedPoints, Bucket, MetricId, MetricKind, Point, is_received};
 pub use own::LogLine;
-pub use record::{Attributes, Event, Group, Kind, Level, Record, text_of};
-pub use sanitize::Accepted;
+pub use record::{Attributes, Event, Kind, Level, Record, ResourceGroup, text_of};
+pub use sanitize::SanitizedBatch;

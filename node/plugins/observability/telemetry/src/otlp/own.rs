@@ -10,7 +10,7 @@ use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs, ScopeLogs};
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_proto::tonic::trace::v1 as trace;
 
-use crate::otlp::batch::{Batch, Request};
+use crate::otlp::batch::{Batch, ExportRequest};
 use crate::otlp::record::{Level, NAMED_BY};
 
 /// The flags of a span whose parent is in another program, and of one whose parent is not.
@@ -40,7 +40,7 @@ impl Batch {
         let resource = Some(resource([service, node]));
         let resource_spans =
             vec![trace::ResourceSpans { resource, scope_spans, schema_url: String::new() }];
-        Self(Request::Traces(ExportTraceServiceRequest { resource_spans }))
+        Self(ExportRequest::Traces(ExportTraceServiceRequest { resource_spans }))
     }
 
     /// The log lines of a node of a service.
@@ -49,7 +49,7 @@ impl Batch {
         let scope_logs = vec![ScopeLogs { log_records, ..Default::default() }];
         let resource = Some(resource([service, node]));
         let resource_logs = vec![ResourceLogs { resource, scope_logs, schema_url: String::new() }];
-        Self(Request::Logs(ExportLogsServiceRequest { resource_logs }))
+        Self(ExportRequest::Logs(ExportLogsServiceRequest { resource_logs }))
     }
 }
 

@@ -15,7 +15,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::otlp::batch::{Batch, Request};
+use crate::otlp::batch::{Batch, ExportRequest};
 
 /// The attributes of a resource that name its service and its node.
 pub(crate) const NAMED_BY: [&str; 2] = ["service.name", "service.instance.id"];
@@ -102,7 +102,7 @@ pub enum Kind {
 
 /// The records of one resource. They do not repeat its attributes.
 #[derive(Debug)]
-pub struct Group {
+pub struct ResourceGroup {
     /// The attributes of the resource, but for service and node.
     pub resource: Attributes,
     /// In the order of the batch.
@@ -111,7 +111,7 @@ pub struct Group {
 
 impl Batch {
     /// Its records.
-    pub fn groups(self) -> Vec<Group> {
+    pub fn groups(self) -> Vec<ResourceGroup> {
         let spans = |it: ResourceSpans| {
             let scopes = it.scope_spans.into_iter();
             group(
@@ -127,8 +127,10 @@ impl Batch {
             )
         };
         match self.0 {
-            Request::Traces(request) => request.resource_spans.into_iter().map(spans).collect(),
-            Request::Logs(request) => request.resource_logs.into_iter().map(lines).collect(),
+            ExportRequest::Traces(request) => {
+                request.resource_spans.into_iter().map(spans).collect()
+            }
+            ExportRequest::Logs(request) => request.resource_logs.into_iter().map(lines).collect(),
         }
     }
 }
@@ -138,14 +140,14 @@ pub fn text_of(value: &Value) -> Cow<'_, str> {
     value.as_str().map_or_else(|| value.to_string().into(), Cow::Borrowed)
 }
 
-fn group(resource: Option<Resource>, records: impl Iterator<Item = Record>) -> Group {
+fn group(resource: Option<Resource>, records: impl Iterator<Item = Record>) -> ResourceGroup {
     let mut resource = attributes(resource.unwrap_or_default().attributes);
     let [service, node] = NAMED_BY.map(|it| resource.remove(it));
     let node = node.or_else(|| resource.get("host.name").cloned());
     let service = service.as_ref().map_or("unknown_service".into(), text_of);
     let node = node.as_ref().map_or_default(text_of);
     let named = |it| Record { service: service.to_string(), node: node.to_string(), ..it };
-    Group { resource, records: records.map(named).collect() }
+    ResourceGroup { resource, records: records.map(named).collect() }
 }
 
 /// Gives records the name of their library or logger.

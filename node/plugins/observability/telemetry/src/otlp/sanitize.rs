@@ -9,7 +9,7 @@ use opentelemetry_proto::tonic::logs::v1::LogRecord;
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_proto::tonic::trace::v1::Span;
 
-use crate::otlp::batch::{Batch, Request};
+use crate::otlp::batch::{Batch, ExportRequest};
 use crate::otlp::record::{json_of, time_of};
 use crate::otlp::redact::{REDACTED, has_text, is_plural, is_secret, redact, redact_fields};
 use crate::otlp::structured::{any_of, extract_fields};
@@ -37,10 +37,10 @@ const CUT: char = '…';
 
 /// What is left of a batch.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Accepted {
+pub struct SanitizedBatch {
     /// How many records are left.
     pub count: u64,
-    /// How many were rejected, for [`Accepted::WHY_REJECTED`].
+    /// How many were rejected, for [`SanitizedBatch::WHY_REJECTED`].
     pub rejected: u64,
     /// The time of the earliest one that is left.
     pub earliest: Time,
@@ -48,7 +48,7 @@ pub struct Accepted {
     pub latest: Time,
 }
 
-impl Accepted {
+impl SanitizedBatch {
     /// Why records are rejected.
     pub const WHY_REJECTED: &str = "A span needs a trace id and a span id. No record may be older than the \
                                     retention period, or more than an hour ahead.";
@@ -67,13 +67,13 @@ impl Accepted {
 
 impl Batch {
     /// Makes it fit to be stored. Records before `oldest` are rejected.
-    pub fn sanitize(&mut self, now: Time, oldest: Time) -> Accepted {
+    pub fn sanitize(&mut self, now: Time, oldest: Time) -> SanitizedBatch {
         let mut left =
-            Accepted { count: 0, rejected: 0, earliest: Time(u64::MAX), latest: Time(0) };
+            SanitizedBatch { count: 0, rejected: 0, earliest: Time(u64::MAX), latest: Time(0) };
         let timely =
             |nanos| Some(time_of(nanos)).filter(|it| (oldest..=now + AHEAD_MAX).contains(it));
         match &mut self.0 {
-            Request::Traces(request) => request.resource_spans.retain_mut(|group| {
+            ExportRequest::Traces(request) => request.resource_spans.retain_mut(|group| {
                 resource(&mut group.resource, &mut group.schema_url);
                 group.scope_spans.retain_mut(|it| {
                     scope(&mut it.scope, &mut it.schema_url);
@@ -82,7 +82,7 @@ impl Batch {
                 });
                 !group.scope_spans.is_empty()
             }),
-            Request::Logs(request) => request.resource_logs.retain_mut(|group| {
+            ExportRequest::Logs(request) => request.resource_logs.retain_mut(|group| {
                 resource(&mut group.resource, &mut group.schema_url);
                 group.scope_logs.retain_mut(|it| {
                     scope(&mut it.scope, &mut it.schema_url);
@@ -97,7 +97,7 @@ impl Batch {
 }
 
 fn resource(resource: &mut Option<Resource>, schema_url: &mut String) {
-    let mut room = Room(RESOURCE_BYTES_MAX);
+    let mut room = TextBudget(RESOURCE_BYTES_MAX);
     room.text(schema_url, NAME_BYTES_MAX);
     if let Some(it) = resource {
         it.entity_refs.clear();
@@ -106,7 +106,7 @@ fn resource(resource: &mut Option<Resource>, schema_url: &mut String) {
 }
 
 fn scope(scope: &mut Option<InstrumentationScope>, schema_url: &mut String) {
-    let mut room = Room(RESOURCE_BYTES_MAX);
+    let mut room = TextBudget(RESOURCE_BYTES_MAX);
     room.text(schema_url, NAME_BYTES_MAX);
     if let Some(it) = scope {
         room.text(&mut it.name, NAME_BYTES_MAX);
@@ -117,7 +117,7 @@ fn scope(scope: &mut Option<InstrumentationScope>, schema_url: &mut String) {
 
 /// Yields its time, if it has its ids.
 fn span(span: &mut Span) -> Option<u64> {
-    let mut room = Room(RECORD_BYTES_MAX);
+    let mut room = TextBudget(RECORD_BYTES_MAX);
     id(&mut span.parent_span_id, 8);
     span.end_time_unix_nano = span.end_time_unix_nano.max(span.start_time_unix_nano);
     room.text(&mut span.name, NAME_BYTES_MAX);
@@ -141,8 +141,8 @@ fn span(span: &mut Span) -> Option<u64> {
 
 /// Yields its time, which it gets if it has none.
 fn log_line(line: &mut LogRecord, now: Time) -> u64 {
-    let mut room = Room(RECORD_BYTES_MAX);
-    Room(RECORD_BYTES_MAX).nested(&mut line.body);
+    let mut room = TextBudget(RECORD_BYTES_MAX);
+    TextBudget(RECORD_BYTES_MAX).nested(&mut line.body);
     extract_fields(line);
     id(&mut line.trace_id, 16);
     id(&mut line.span_id, 8);
@@ -164,9 +164,9 @@ fn id(id: &mut Vec<u8>, bytes: usize) -> bool {
 }
 
 /// How many more bytes of text a record may have.
-struct Room(usize);
+struct TextBudget(usize);
 
-impl Room {
+impl TextBudget {
     fn text(&mut self, text: &mut String, bytes_max: usize) {
         // With some excess, so that a secret at the cut is still recognised.
         text.truncate(text.floor_char_boundary(bytes_max + 1024));
@@ -239,7 +239,7 @@ mod tests {
 
     const NOW: Time = Time(1_800_000_000_000_000);
 
-    fn sanitized(signal: Signal, records: &serde_json::Value) -> (Accepted, Vec<Record>) {
+    fn sanitized(signal: Signal, records: &serde_json::Value) -> (SanitizedBatch, Vec<Record>) {
         let body = json!({
             "resourceSpans": [{ "scopeSpans": [{ "spans": records }] }],
             "resourceLogs": [{ "scopeLogs": [{ "logRecords": records }] }],
@@ -258,7 +258,7 @@ mod tests {
         let spans =
             json!([span("a", 0), span("0", 0), span("", 0), span("b", 8_760), span("c", -25)]);
         let (accepted, left) = sanitized(Signal::Traces, &spans);
-        assert_eq!(accepted, Accepted { count: 1, rejected: 4, earliest: NOW, latest: NOW });
+        assert_eq!(accepted, SanitizedBatch { count: 1, rejected: 4, earliest: NOW, latest: NOW });
         assert_eq!((left[0].trace.clone(), left[0].duration_us), (Some("a".repeat(32)), Some(0)));
     }
 
@@ -279,7 +279,7 @@ mod tests {
     #[test]
     fn lists_and_maps_keep_their_structure_for_export() {
         let mut value = Some(any_of(json!({ "password": "tea", "sizes": [1, 2] }), 0));
-        Room(RECORD_BYTES_MAX).value(&mut value);
+        TextBudget(RECORD_BYTES_MAX).value(&mut value);
         assert_eq!(json_of(value), json!({ "password": REDACTED, "sizes": [1, 2] }));
     }
 

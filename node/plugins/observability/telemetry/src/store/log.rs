@@ -9,8 +9,8 @@ use std::time::Duration;
 use entity::Time;
 use tasks::Shared;
 
-use super::segment::{Block, Segment, or_gone};
-use crate::otlp::{Accepted, Signal};
+use super::segment::{SegmentBlock, TelemetrySegment, or_gone};
+use crate::otlp::{SanitizedBatch, Signal};
 
 /// A segment is complete with this many bytes before compression. A search reads whole segments.
 const SEGMENT_BYTES_MAX: u64 = 4 << 20;
@@ -26,25 +26,25 @@ const ARRIVALS_STEP: Duration = Duration::from_millis(100);
 
 /// How much a store keeps. Beyond either limit its oldest segments are removed.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Retention {
+pub(crate) struct TelemetryRetention {
     pub(crate) bytes: u64,
     pub(crate) age: Duration,
 }
 
 /// The records of one signal on this node.
 #[derive(Debug)]
-pub(crate) struct Store {
+pub(crate) struct TelemetryStore {
     pub(crate) signal: Signal,
-    pub(crate) retention: Retention,
+    pub(crate) retention: TelemetryRetention,
     /// The first ordinal of this process. When earlier records arrived is not known.
     pub(super) opened_at: u64,
     folder: PathBuf,
-    state: Shared<State>,
+    state: Shared<TelemetryStoreState>,
 }
 
 #[derive(Debug)]
-struct State {
-    segments: VecDeque<Segment>,
+struct TelemetryStoreState {
+    segments: VecDeque<TelemetrySegment>,
     /// The ordinal of the next record.
     end: u64,
     /// The last segment, while it grows.
@@ -60,21 +60,25 @@ struct OpenSegment {
     uncompressed_bytes: u64,
 }
 
-impl Store {
+impl TelemetryStore {
     /// Opens the store in a folder, which is made with the first record.
-    pub(crate) fn open(folder: PathBuf, signal: Signal, retention: Retention) -> io::Result<Self> {
+    pub(crate) fn open(
+        folder: PathBuf,
+        signal: Signal,
+        retention: TelemetryRetention,
+    ) -> io::Result<Self> {
         let mut segments = Vec::new();
         for entry in or_gone(fs::read_dir(&folder).map(Some))?.into_iter().flatten() {
             let name = entry?.file_name();
             if let Some(first) = name.to_str().and_then(|it| it.strip_suffix(".otlp")?.parse().ok())
             {
-                let segment = Segment::open(&folder, first)?;
+                let segment = TelemetrySegment::open(&folder, first)?;
                 if segment.end > first { segments.push(segment) } else { segment.remove()? }
             }
         }
         segments.sort_by_key(|it| it.first);
         let end = segments.last().map_or(0, |it| it.end);
-        let state = Shared::new(State {
+        let state = Shared::new(TelemetryStoreState {
             segments: segments.into(),
             end,
             open: None,
@@ -106,8 +110,13 @@ impl Store {
     }
 
     /// Appends a sanitised batch in Protobuf.
-    pub(crate) fn append(&self, batch: &[u8], accepted: Accepted, now: Time) -> io::Result<()> {
-        let mut block = Block::new(batch, accepted);
+    pub(crate) fn append(
+        &self,
+        batch: &[u8],
+        accepted: SanitizedBatch,
+        now: Time,
+    ) -> io::Result<()> {
+        let mut block = SegmentBlock::new(batch, accepted);
         self.state.with(|state| {
             // After an error the next block begins a segment: none may follow a torn one.
             let mut open = match state.open.take() {
@@ -151,7 +160,7 @@ impl Store {
             state.segments.drain(..expired.len());
             (expired, state.complete().find(|it| it.cells == 0 && it.end > it.first).cloned())
         });
-        expired.iter().try_for_each(Segment::remove)?;
+        expired.iter().try_for_each(TelemetrySegment::remove)?;
         let Some(indexed) = unindexed.map(|it| it.index(self.signal)).transpose()? else {
             return Ok(false);
         };
@@ -164,7 +173,7 @@ impl Store {
     }
 
     /// Its segments, the oldest first, and the ordinal after them.
-    pub(super) fn segments(&self) -> (Vec<Segment>, u64) {
+    pub(super) fn segments(&self) -> (Vec<TelemetrySegment>, u64) {
         self.state.with(|it| (it.segments.iter().cloned().collect(), it.end))
     }
 
@@ -188,19 +197,19 @@ impl Store {
     }
 }
 
-impl State {
+impl TelemetryStoreState {
     fn bytes(&self) -> u64 {
         self.segments.iter().map(|it| it.bytes).sum()
     }
 
-    fn complete(&self) -> impl Iterator<Item = &Segment> + use<'_> {
+    fn complete(&self) -> impl Iterator<Item = &TelemetrySegment> + use<'_> {
         self.segments.iter().take(self.segments.len() - usize::from(self.open.is_some()))
     }
 
     fn begin_segment(&mut self, folder: &Path, now: Time) -> io::Result<OpenSegment> {
         // One whose first block was not written has the same name.
         self.segments.retain(|it| it.first < self.end);
-        let segment = Segment::new(folder, self.end);
+        let segment = TelemetrySegment::new(folder, self.end);
         fs::create_dir_all(folder)?;
         let file = File::create(&segment.path)?;
         self.segments.push_back(segment);

@@ -12,5 +12,5 @@ mod segment;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use log::{Retention, Store};
+pub(crate) use log::{TelemetryRetention, TelemetryStore};
 pub(crate) use scan::Found;

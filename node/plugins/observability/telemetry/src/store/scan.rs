@@ -12,8 +12,8 @@ use memchr::memmem::find;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::log::Store;
-use super::segment::{Block, OPERATIONS_MAX, Operations, Segment, groups};
+use super::log::TelemetryStore;
+use super::segment::{OPERATIONS_MAX, Operations, SegmentBlock, TelemetrySegment, groups};
 use crate::otlp::{Attributes, Record};
 use crate::query::{Filter, Wanted};
 use crate::recorder::SERVICE;
@@ -48,15 +48,15 @@ pub(crate) struct Found {
     pub(crate) is_partial: bool,
 }
 
-struct Scan<'a> {
-    store: &'a Store,
+struct SegmentScan<'a> {
+    store: &'a TelemetryStore,
     filter: &'a Filter,
     words: Vec<String>,
     deadline: Instant,
     is_partial: bool,
 }
 
-impl Store {
+impl TelemetryStore {
     pub(crate) fn search(&self, filter: &Filter, wanted: Wanted) -> Found {
         if let Some(since) = filter.since.filter(|_| filter.is_for_rule) {
             return self.count_arrivals(filter, since);
@@ -64,7 +64,7 @@ impl Store {
         let (mut segments, end) = self.segments();
         segments.retain(|it| filter.overlaps(it.earliest, it.latest));
         let (words, deadline) = (filter.required_words(), Instant::now() + SCAN_TIME_MAX);
-        let mut scan = Scan { store: self, filter, words, deadline, is_partial: false };
+        let mut scan = SegmentScan { store: self, filter, words, deadline, is_partial: false };
         let mut found = Found { end, ..Found::default() };
         match wanted {
             Wanted::Newest { before, limit } => {
@@ -107,7 +107,7 @@ impl Store {
             after > from || after <= self.opened_at && window.overlaps(earliest, latest)
         };
         let (words, deadline) = (filter.required_words(), Instant::now() + SCAN_TIME_MAX);
-        let mut scan = Scan { store: self, filter, words, deadline, is_partial: false };
+        let mut scan = SegmentScan { store: self, filter, words, deadline, is_partial: false };
         for segment in segments.iter().filter(|it| is_within(it.end, it.earliest, it.latest)) {
             let mut blocks = scan.blocks(segment);
             blocks.retain(|it| is_within(it.first + 1, it.earliest, it.latest));
@@ -124,10 +124,10 @@ impl Store {
     }
 }
 
-impl Scan<'_> {
+impl SegmentScan<'_> {
     fn newest(
         &mut self,
-        mut segments: Vec<Segment>,
+        mut segments: Vec<TelemetrySegment>,
         before: Option<(Time, u64)>,
         limit: usize,
     ) -> Vec<(u64, Record)> {
@@ -161,7 +161,12 @@ impl Scan<'_> {
         best.into_iter().rev().map(|((_, ordinal), record)| (ordinal, record)).collect()
     }
 
-    fn arrived(&mut self, segments: &[Segment], from: u64, limit: usize) -> Vec<(u64, Record)> {
+    fn arrived(
+        &mut self,
+        segments: &[TelemetrySegment],
+        from: u64,
+        limit: usize,
+    ) -> Vec<(u64, Record)> {
         let mut records = Vec::new();
         for segment in segments.iter().filter(|it| it.end > from) {
             for block in self.blocks(segment) {
@@ -181,7 +186,7 @@ impl Scan<'_> {
         records
     }
 
-    fn operations(&mut self, segments: &[Segment]) -> Operations {
+    fn operations(&mut self, segments: &[TelemetrySegment]) -> Operations {
         let mut all = Operations::new();
         let mut add = |operation: (String, String)| {
             // A service with countless names must not hide the others.
@@ -204,7 +209,7 @@ impl Scan<'_> {
     }
 
     /// The blocks of a segment that may match.
-    fn blocks(&mut self, segment: &Segment) -> Vec<Block> {
+    fn blocks(&mut self, segment: &TelemetrySegment) -> Vec<SegmentBlock> {
         if !segment.may_have(&self.words, &self.filter.traces) {
             return Vec::new();
         }
@@ -218,7 +223,7 @@ impl Scan<'_> {
     }
 
     /// Visits the matching records of a block, each with its ordinal and its resource.
-    fn visit(&mut self, block: &Block, mut visit: impl FnMut(u64, Record, &Attributes)) {
+    fn visit(&mut self, block: &SegmentBlock, mut visit: impl FnMut(u64, Record, &Attributes)) {
         let batch = self.or_partial(block.batch());
         if !self.may_match(&batch) {
             return;

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use entity::Time;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::otlp::{Accepted, Batch, Group, Signal};
+use crate::otlp::{Batch, ResourceGroup, SanitizedBatch, Signal};
 use crate::query::{attribute_words, record_words};
 
 /// Most services and span names that are listed, of a segment and of a cluster. The others are found by searches.
@@ -33,7 +33,7 @@ pub(crate) type Operations = BTreeSet<(String, String)>;
 
 /// What is kept in memory of a segment.
 #[derive(Clone, Debug)]
-pub(super) struct Segment {
+pub(super) struct TelemetrySegment {
     /// The file of its blocks.
     pub(super) path: PathBuf,
     pub(super) first: u64,
@@ -49,7 +49,7 @@ pub(super) struct Segment {
 
 /// A batch, compressed.
 #[derive(Debug)]
-pub(super) struct Block {
+pub(super) struct SegmentBlock {
     pub(super) first: u64,
     pub(super) count: u64,
     pub(super) earliest: Time,
@@ -58,9 +58,12 @@ pub(super) struct Block {
     body: Bytes,
 }
 
-impl Block {
+impl SegmentBlock {
     /// A block whose first ordinal is still to be set.
-    pub(super) fn new(batch: &[u8], Accepted { count, earliest, latest, .. }: Accepted) -> Self {
+    pub(super) fn new(
+        batch: &[u8],
+        SanitizedBatch { count, earliest, latest, .. }: SanitizedBatch,
+    ) -> Self {
         let body = Bytes::from(lz4_flex::block::compress_prepend_size(batch));
         Self { first: 0, count, earliest, latest, checksum: crc32c::crc32c(&body).into(), body }
     }
@@ -81,11 +84,11 @@ impl Block {
 }
 
 /// The records of a stored batch.
-pub(super) fn groups(signal: Signal, batch: &[u8]) -> io::Result<Vec<Group>> {
+pub(super) fn groups(signal: Signal, batch: &[u8]) -> io::Result<Vec<ResourceGroup>> {
     Batch::decode_stored(signal, batch).map(Batch::groups).map_err(io::Error::other)
 }
 
-impl Segment {
+impl TelemetrySegment {
     /// One without blocks.
     pub(super) fn new(folder: &Path, first: u64) -> Self {
         let path = folder.join(format!("{first:020}.otlp"));
@@ -112,14 +115,14 @@ impl Segment {
     }
 
     /// Notes that it has a block.
-    pub(super) fn include(&mut self, block: &Block) {
+    pub(super) fn include(&mut self, block: &SegmentBlock) {
         self.end = block.first.saturating_add(block.count);
         self.earliest = self.earliest.min(block.earliest);
         self.latest = self.latest.max(block.latest);
     }
 
     /// Reads its blocks: none if it has just expired.
-    pub(super) fn blocks(&self) -> io::Result<Vec<Block>> {
+    pub(super) fn blocks(&self) -> io::Result<Vec<SegmentBlock>> {
         let (mut bytes, mut blocks) = (Bytes::from(or_gone(fs::read(&self.path))?), Vec::new());
         while bytes.len() >= BLOCK_HEADER_BYTES {
             let header = bytes.split_to(BLOCK_HEADER_BYTES);
@@ -127,7 +130,7 @@ impl Segment {
             let length = usize::try_from(length).ok().filter(|it| (1..=bytes.len()).contains(it));
             let Some(body) = length.map(|it| bytes.split_to(it)) else { break };
             let (earliest, latest) = (Time(earliest), Time(latest));
-            blocks.push(Block { first, count, earliest, latest, checksum, body });
+            blocks.push(SegmentBlock { first, count, earliest, latest, checksum, body });
         }
         Ok(blocks)
     }

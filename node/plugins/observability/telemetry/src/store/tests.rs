@@ -12,8 +12,9 @@ use crate::query::{Filter, Wanted};
 const START: Time = Time(1_800_000_000_000_000);
 const DAY: Duration = Duration::from_hours(24);
 
-fn open(folder: &Path, bytes: u64) -> Store {
-    Store::open(folder.to_owned(), Signal::Logs, Retention { bytes, age: DAY }).unwrap()
+fn open(folder: &Path, bytes: u64) -> TelemetryStore {
+    TelemetryStore::open(folder.to_owned(), Signal::Logs, TelemetryRetention { bytes, age: DAY })
+        .unwrap()
 }
 
 /// Times go back and forth and repeat, as those of several clients do.
@@ -22,7 +23,7 @@ fn time(number: u64) -> Time {
 }
 
 /// Appends lines in batches of ten.
-fn fill(store: &Store, numbers: std::ops::Range<u64>) {
+fn fill(store: &TelemetryStore, numbers: std::ops::Range<u64>) {
     let line = |number: u64| LogLine {
         time: time(number),
         level: if number.is_multiple_of(97) { Level::Error } else { Level::Info },
@@ -39,7 +40,7 @@ fn fill(store: &Store, numbers: std::ops::Range<u64>) {
 }
 
 /// The ordinals of all matches, read in pages.
-fn all(store: &Store, filter: &Filter) -> Vec<u64> {
+fn all(store: &TelemetryStore, filter: &Filter) -> Vec<u64> {
     let (mut ordinals, mut before) = (Vec::new(), None);
     for _ in 0..100 {
         let found = store.search(filter, Wanted::Newest { before, limit: 150 });
@@ -125,7 +126,7 @@ fn a_torn_block_is_dropped_and_a_damaged_one_makes_results_partial() {
 fn rules_count_lines_when_they_arrive_but_not_those_about_alerts() {
     let folder = testkit::folder("telemetry-store-rules");
     let (store, at) = (open(&folder, 1 << 30), |it: u64| START + Duration::from_secs(it));
-    let count = |store: &Store, now: u64| {
+    let count = |store: &TelemetryStore, now: u64| {
         let (since, until) = (Some(at(now - 60)), Some(at(now)));
         let filter = Filter { is_for_rule: true, since, until, ..Filter::of_text("stuck") };
         store.search(&filter, Wanted::Count).count

@@ -10,10 +10,10 @@ use tantivy::query::{BooleanQuery, Query};
 use tantivy::{Index, ReloadPolicy, Searcher};
 
 use crate::embedded::query::matcher;
-use crate::embedded::schema::Fields;
+use crate::embedded::schema::IndexFields;
 
 /// A reader of an index as it was when it was opened.
-pub struct Baseline(Searcher, Fields);
+pub struct Baseline(Searcher, IndexFields);
 
 impl Baseline {
     /// Opens the index in a folder.
@@ -24,7 +24,7 @@ impl Baseline {
     pub fn open(folder: &Path) -> io::Result<Self> {
         let reader = Index::open_in_dir(folder)
             .and_then(|it| it.reader_builder().reload_policy(ReloadPolicy::Manual).try_into());
-        Ok(Self(reader.map_err(io::Error::other)?.searcher(), Fields::new()))
+        Ok(Self(reader.map_err(io::Error::other)?.searcher(), IndexFields::new()))
     }
 
     /// Finds the best ten by BM25 that have all words, and counts all.

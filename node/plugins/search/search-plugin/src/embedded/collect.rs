@@ -18,11 +18,11 @@ use tantivy::{
 };
 
 use crate::embedded::query::{FixedStatistics, filter, matcher, statistics};
-use crate::embedded::schema::{AT, FACETS, Fields, ID, SLOT, storage_key};
+use crate::embedded::schema::{AT, FACETS, ID, IndexFields, SLOT, storage_key};
 
 pub(crate) fn search(
     searcher: &Searcher,
-    fields: &Fields,
+    fields: &IndexFields,
     query: &IndexQuery,
     shards: &[ShardFilter],
 ) -> tantivy::Result<Hits> {
@@ -49,7 +49,7 @@ pub(crate) fn search(
     for it in shards {
         slots_ends[it.shard.0 as usize] = it.slots_end.unwrap_or(u16::MAX).into();
     }
-    let mut collector = Collector {
+    let mut collector = HitCollector {
         query,
         summands,
         boosts,
@@ -60,7 +60,7 @@ pub(crate) fn search(
     for (number, segment) in (0..).zip(searcher.segment_readers()) {
         collector.collect(&*filter, number, segment)?;
     }
-    let Collector { first, mut all, .. } = collector;
+    let HitCollector { first, mut all, .. } = collector;
     for Reverse((place, address)) in first {
         let document: TantivyDocument = searcher.doc(address)?;
         let key = document.get_first(fields.key).and_then(|it| it.as_bytes()).unwrap_or_default();
@@ -70,7 +70,7 @@ pub(crate) fn search(
     Ok(all)
 }
 
-struct Collector<'a> {
+struct HitCollector<'a> {
     query: &'a IndexQuery,
     summands: Vec<Box<dyn Weight>>,
     boosts: Vec<(Box<dyn Weight>, Score)>,
@@ -83,7 +83,7 @@ struct Collector<'a> {
 }
 
 /// The columns of a segment, and the counts of its facets by their ordinals.
-struct Columns {
+struct SegmentColumns {
     at: Arc<dyn ColumnValues>,
     id: Arc<dyn ColumnValues>,
     /// None if all of the segment is asked for.
@@ -91,7 +91,7 @@ struct Columns {
     facets: Option<(StrColumn, Vec<u32>)>,
 }
 
-impl Collector<'_> {
+impl HitCollector<'_> {
     fn collect(
         &mut self,
         filter: &dyn Weight,
@@ -131,7 +131,7 @@ impl Collector<'_> {
         Ok(())
     }
 
-    fn columns(&self, segment: &SegmentReader) -> tantivy::Result<Columns> {
+    fn columns(&self, segment: &SegmentReader) -> tantivy::Result<SegmentColumns> {
         let column = |name| segment.fast_fields().u64(name).map(|it| it.first_or_default_col(0));
         let facets = if self.query.has_facets { segment.fast_fields().str(FACETS)? } else { None };
         let facets = facets.map(|it| (it.clone(), vec![0; it.num_terms()]));
@@ -139,7 +139,7 @@ impl Collector<'_> {
             !(it.min_value() >> 16..=it.max_value() >> 16)
                 .all(|shard| self.slots_end(shard) == u64::from(u16::MAX))
         });
-        Ok(Columns { at: column(AT)?, id: column(ID)?, slot, facets })
+        Ok(SegmentColumns { at: column(AT)?, id: column(ID)?, slot, facets })
     }
 
     fn slots_end(&self, shard: u64) -> u64 {
@@ -147,7 +147,7 @@ impl Collector<'_> {
     }
 
     /// Counts a match, unless it is outside of the shards or dates, or dropped. It reads only the columns that this takes.
-    fn count(&mut self, doc: DocId, columns: &mut Columns) -> bool {
+    fn count(&mut self, doc: DocId, columns: &mut SegmentColumns) -> bool {
         let (query, slot) = (self.query, columns.slot.as_ref().map(|it| it.get_val(doc)));
         let is_narrowed =
             query.since.is_some() || query.until.is_some() || !query.dropped.is_empty();
@@ -171,7 +171,7 @@ impl Collector<'_> {
         address: DocAddress,
         score: Score,
         boosts: &mut [(Box<dyn Scorer>, Score)],
-        columns: &Columns,
+        columns: &SegmentColumns,
     ) {
         let (query, doc) = (self.query, address.doc_id);
         let is_full = self.first.len() >= query.limit as usize;

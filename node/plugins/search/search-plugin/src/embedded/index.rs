@@ -1,7 +1,5 @@
 //! The index of a node. It is verified when it is opened and every hour: tantivy reads damaged files without complaint.
 
-use std::fs;
-use std::io;
 use std::num::NonZero;
 use std::ops::Bound;
 use std::panic::catch_unwind;
@@ -9,11 +7,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
+use std::{fs, io};
 
 use async_trait::async_trait;
 use entity::digest::{hex, sha256};
 use search::search::index::{Entry, Hits, IndexQuery};
-use search_view::port::{Batch, Change, Checkpoints, Edit, Index, ShardFilter, update};
+use search_view::port::{
+    Checkpoints, IndexBatch, IndexChange, IndexEdit, SearchEngineIndex, ShardFilter, update,
+};
 use tantivy::indexer::{IndexWriterOptions, LogMergePolicy};
 use tantivy::query::{BooleanQuery, RangeQuery, TermQuery};
 use tantivy::schema::IndexRecordOption;
@@ -25,7 +26,7 @@ use tokio::time::Instant;
 
 use crate::embedded::collect::search;
 use crate::embedded::directory::UnsyncedDirectory;
-use crate::embedded::schema::Fields;
+use crate::embedded::schema::IndexFields;
 
 /// Raise it when the meaning of a field changes: an index of another version begins empty.
 const FORMAT: u32 = 1;
@@ -49,11 +50,11 @@ const VERIFY_PERIOD: Duration = Duration::from_hours(1);
 
 /// The embedded engine. Clones share state.
 #[derive(Clone)]
-pub struct EmbeddedIndex(Arc<Inner>);
+pub struct EmbeddedIndex(Arc<TantivyIndexInner>);
 
-struct Inner {
+struct TantivyIndexInner {
     folder: PathBuf,
-    fields: Fields,
+    fields: IndexFields,
     /// None until it is opened, and after a failure.
     reader: Shared<Option<IndexReader>>,
     writer: Shared<Option<(IndexWriter, Checkpoints)>>,
@@ -70,8 +71,8 @@ impl EmbeddedIndex {
     pub fn new(folder: PathBuf) -> Self {
         let (reader, writer) = Default::default();
         let cores = available_parallelism().map_or(1, NonZero::get);
-        let (fields, verified_at) = (Fields::new(), Shared::new(Instant::now()));
-        Self(Arc::new(Inner {
+        let (fields, verified_at) = (IndexFields::new(), Shared::new(Instant::now()));
+        Self(Arc::new(TantivyIndexInner {
             folder,
             fields,
             reader,
@@ -87,7 +88,7 @@ impl EmbeddedIndex {
     async fn blocking<T: Send + 'static>(
         &self,
         threads: &Offload,
-        work: impl FnOnce(&Inner) -> tantivy::Result<T> + Send + 'static,
+        work: impl FnOnce(&TantivyIndexInner) -> tantivy::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let inner = Arc::clone(&self.0);
         let done = threads.run(move || work(&inner)).await;
@@ -101,13 +102,13 @@ impl EmbeddedIndex {
 }
 
 #[async_trait]
-impl Index for EmbeddedIndex {
+impl SearchEngineIndex for EmbeddedIndex {
     fn is_shared(&self) -> bool {
         false
     }
 
     async fn open(&self) -> io::Result<Checkpoints> {
-        self.blocking(&self.0.indexing, Inner::open).await
+        self.blocking(&self.0.indexing, TantivyIndexInner::open).await
     }
 
     async fn check(&self) -> io::Result<()> {
@@ -125,7 +126,7 @@ impl Index for EmbeddedIndex {
         Ok(())
     }
 
-    async fn write(&self, batch: Batch) -> io::Result<()> {
+    async fn write(&self, batch: IndexBatch) -> io::Result<()> {
         let reader = self.reader()?;
         self.blocking(&self.0.indexing, move |inner| {
             inner.write(batch).and_then(|()| reader.reload())
@@ -144,7 +145,7 @@ impl Index for EmbeddedIndex {
     }
 }
 
-impl Inner {
+impl TantivyIndexInner {
     fn open(&self) -> tantivy::Result<Checkpoints> {
         let checkpoints = self.writer.with(|it| it.as_ref().map(|it| it.1.clone()));
         if let Some(checkpoints) = checkpoints.filter(|_| self.reader.with(|it| it.is_some())) {
@@ -194,7 +195,7 @@ impl Inner {
         ))
     }
 
-    fn write(&self, batch: Batch) -> tantivy::Result<()> {
+    fn write(&self, batch: IndexBatch) -> tantivy::Result<()> {
         let closed = || TantivyError::InternalError("the index is not open".to_owned());
         // After a failure the writer is gone, with all that it has not committed.
         let (mut writer, mut checkpoints) = self.writer.with(Option::take).ok_or_else(closed)?;
@@ -204,10 +205,10 @@ impl Inner {
         let changes = batch
             .changes
             .into_iter()
-            .skip_while(|it| is_empty && !matches!(it.edit, Edit::Put(..)));
-        for Change { shard, stamp, edit } in changes {
+            .skip_while(|it| is_empty && !matches!(it.edit, IndexEdit::Put(..)));
+        for IndexChange { shard, stamp, edit } in changes {
             match edit {
-                Edit::Put(key, document) => {
+                IndexEdit::Put(key, document) => {
                     writer.delete_term(fields.key_term(shard, &key));
                     writer.add_document(fields.document(
                         shard,
@@ -216,8 +217,8 @@ impl Inner {
                         &Entry::of(&document),
                     ))?
                 }
-                Edit::Remove(key) => writer.delete_term(fields.key_term(shard, &key)),
-                Edit::Sweep => {
+                IndexEdit::Remove(key) => writer.delete_term(fields.key_term(shard, &key)),
+                IndexEdit::Sweep => {
                     let shard = Term::from_field_u64(fields.shard, shard.0.into());
                     let end = Bound::Excluded(Term::from_field_u64(fields.stamp, stamp.0));
                     writer.delete_query(Box::new(BooleanQuery::intersection(vec![
@@ -242,7 +243,7 @@ fn verified(folder: &Path) -> tantivy::Result<(tantivy::Index, Checkpoints)> {
     let wrong = |what: &str| Err(TantivyError::InternalError(what.to_owned()));
     let index = tantivy::Index::open(UnsyncedDirectory::open(folder)?)?;
     let meta = index.load_metas()?;
-    if index.schema() != Fields::new().schema || !index.validate_checksum()?.is_empty() {
+    if index.schema() != IndexFields::new().schema || !index.validate_checksum()?.is_empty() {
         return wrong("a file is damaged, or of another version");
     }
     // The list of segments has no checksum, and may name a file that is not there.

@@ -27,7 +27,7 @@ pub(crate) struct TextFields {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Fields {
+pub(crate) struct IndexFields {
     pub schema: Schema,
     pub public: TextFields,
     pub private: TextFields,
@@ -40,7 +40,7 @@ pub(crate) struct Fields {
     facets: Field,
 }
 
-impl Fields {
+impl IndexFields {
     pub(crate) fn new() -> Self {
         let mut schema = Schema::builder();
         let spaced = TextFieldIndexing::default().set_tokenizer("whitespace");

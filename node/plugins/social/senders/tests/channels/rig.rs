@@ -10,10 +10,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use entity::Time;
 use senders::sink::{Received, Reply, Sink};
-use senders::{Message, NotSent, Ports, Senders, Sent, Settings};
+use senders::{Message, NotSent, SenderDependencies, Senders, Sent, Settings};
 use serde_json::Value;
 use social::notifications::api::{Address, Urgency};
-use tasks::{Drift, NodeContext, Shared};
+use tasks::{ClockDrift, NodeContext, Shared};
 use testkit::TIMEOUT;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
@@ -29,9 +29,9 @@ pub(crate) struct Rig {
     received: Arc<Shared<Vec<Received>>>,
 }
 
-pub(crate) fn ports() -> Ports {
-    let ports = Ports::machine(NodeContext::new(1, Drift::default()), now);
-    Ports { deadline: TIMEOUT, ..ports }
+pub(crate) fn ports() -> SenderDependencies {
+    let ports = SenderDependencies::machine(NodeContext::new(1, ClockDrift::default()), now);
+    SenderDependencies { deadline: TIMEOUT, ..ports }
 }
 
 /// Awaits something that a service never answers. Once it has `arrived` there, the clock jumps to the deadline.

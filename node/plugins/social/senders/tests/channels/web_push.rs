@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use futures::FutureExt;
 use senders::sink::{Received, Reply, Sink};
-use senders::{NotSent, Ports, Senders};
+use senders::{NotSent, SenderDependencies, Senders};
 use serde_json::json;
 use social::notifications::api::Address;
 use tokio::net::TcpListener;
@@ -150,7 +150,7 @@ async fn names_are_checked_before_each_connection() {
             async move { Ok(vec![IpAddr::V4(found)]) }.boxed()
         }
     };
-    let ports = Ports { lookup: Arc::new(lookup), ..ports };
+    let ports = SenderDependencies { lookup: Arc::new(lookup), ..ports };
     let senders = Senders::open(&trusting(&sink), b"a secret", &ports).unwrap();
     let address = browser(format!("https://push.example:{}/a", sink.address.port()));
     let first = senders.send(&address, &message(), "job-1").await;

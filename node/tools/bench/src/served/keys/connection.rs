@@ -30,7 +30,7 @@ pub(in crate::served) struct Connection {
 
 /// The replies to a pipeline.
 #[derive(Debug, Default)]
-pub(super) struct Replies {
+pub(super) struct PipelineReplies {
     /// How many were errors or nil.
     pub(super) failed: u64,
     /// The last of those.
@@ -64,7 +64,7 @@ impl Connection {
     }
 
     /// Sends the pipeline, and reads all its replies.
-    pub(super) async fn flush(&mut self) -> io::Result<Replies> {
+    pub(super) async fn flush(&mut self) -> io::Result<PipelineReplies> {
         let late = |_| io::Error::other(format!("no reply within {TIMEOUT:?}"));
         timeout(TIMEOUT, self.exchange()).await.map_err(late)?
     }
@@ -72,7 +72,7 @@ impl Connection {
     /// Sends a command that has to succeed. Returns its reply if that is an integer.
     pub(in crate::served) async fn call(&mut self, words: &[&str]) -> io::Result<Option<u64>> {
         self.push(words);
-        let Replies { failure, integer, .. } = self.flush().await?;
+        let PipelineReplies { failure, integer, .. } = self.flush().await?;
         failure.map_or(Ok(integer), |it| Err(io::Error::other(format!("{}: {it}", words[0]))))
     }
 
@@ -87,10 +87,10 @@ impl Connection {
         Ok(self.stream.into_inner())
     }
 
-    async fn exchange(&mut self) -> io::Result<Replies> {
+    async fn exchange(&mut self) -> io::Result<PipelineReplies> {
         self.stream.write_all(&self.pipeline).await?;
         self.pipeline.clear();
-        let mut replies = Replies::default();
+        let mut replies = PipelineReplies::default();
         for _ in 0..std::mem::take(&mut self.command_count) {
             if let Some(failure) = self.read(&mut replies.integer).await? {
                 replies.failed += 1;

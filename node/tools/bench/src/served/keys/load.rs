@@ -26,7 +26,7 @@ pub(super) const BOARD: &str = "board";
 
 /// What counts as one operation.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Operation {
+pub(super) enum RedisOperation {
     Get,
     Set,
     /// `SET`, and `WAIT` for one replica, in one round trip.
@@ -44,8 +44,8 @@ pub(super) enum Operation {
 
 /// What clients send.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Load {
-    pub(super) operation: Operation,
+pub(super) struct RedisLoad {
+    pub(super) operation: RedisOperation,
     /// Operations in a pipeline.
     pub(super) depth: u64,
     pub(super) key_count: u64,
@@ -56,7 +56,7 @@ pub(super) struct Load {
 
 /// When clients stop.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Until {
+pub(super) enum StopCondition {
     /// After this time, and at least one pipeline each.
     Elapsed(Duration),
     /// After so many operations of all together.
@@ -65,7 +65,7 @@ pub(super) enum Until {
 
 /// What clients have seen.
 #[derive(Default)]
-pub(super) struct Tally {
+pub(super) struct RedisClientStats {
     /// Operations without an error.
     pub(super) done: u64,
     /// Replies that were errors or nil.
@@ -76,18 +76,18 @@ pub(super) struct Tally {
 }
 
 /// Connected clients.
-pub(super) struct Clients(Vec<Connection>);
+pub(super) struct RedisClients(Vec<Connection>);
 
 /// What the clients of one run share.
-struct Run {
-    load: Load,
-    until: Until,
+struct RedisRunState {
+    load: RedisLoad,
+    until: StopCondition,
     began: Instant,
     /// The number of the next operation.
     next: AtomicU64,
 }
 
-impl Clients {
+impl RedisClients {
     /// Connects `count` clients.
     pub(super) async fn connect(endpoint: &Endpoint, count: u16) -> io::Result<Self> {
         let mut connections = Vec::new();
@@ -98,11 +98,16 @@ impl Clients {
     }
 
     /// Sends a load, and waits for all replies. Error replies are counted; a broken connection ends the run.
-    pub(super) async fn run(&mut self, load: Load, until: Until) -> io::Result<Tally> {
-        let run = Arc::new(Run { load, until, began: Instant::now(), next: AtomicU64::new(0) });
+    pub(super) async fn run(
+        &mut self,
+        load: RedisLoad,
+        until: StopCondition,
+    ) -> io::Result<RedisClientStats> {
+        let run =
+            Arc::new(RedisRunState { load, until, began: Instant::now(), next: AtomicU64::new(0) });
         let mut clients: JoinSet<_> =
             self.0.drain(..).map(|it| Arc::clone(&run).work(it)).collect();
-        let mut all = Tally::default();
+        let mut all = RedisClientStats::default();
         while let Some(ended) = clients.join_next().await {
             let (connection, tally) = ended.expect("a panic has been told already")?;
             self.0.push(connection);
@@ -118,15 +123,18 @@ impl Clients {
     }
 }
 
-impl Run {
-    async fn work(self: Arc<Self>, mut connection: Connection) -> io::Result<(Connection, Tally)> {
-        let Load { operation, depth, key_count, skipped_count, value_bytes } = self.load;
+impl RedisRunState {
+    async fn work(
+        self: Arc<Self>,
+        mut connection: Connection,
+    ) -> io::Result<(Connection, RedisClientStats)> {
+        let RedisLoad { operation, depth, key_count, skipped_count, value_bytes } = self.load;
         let (mut key, value) = (String::new(), "v".repeat(value_bytes.into()));
         let (count_max, duration) = match self.until {
-            Until::Elapsed(duration) => (u64::MAX, duration),
-            Until::Sent(count) => (count, Duration::MAX),
+            StopCondition::Elapsed(duration) => (u64::MAX, duration),
+            StopCondition::Sent(count) => (count, Duration::MAX),
         };
-        let mut tally = Tally::default();
+        let mut tally = RedisClientStats::default();
         loop {
             let first = self.next.fetch_add(depth, Ordering::Relaxed);
             let count = depth.min(count_max.saturating_sub(first));
@@ -155,7 +163,7 @@ impl Run {
     }
 }
 
-impl Operation {
+impl RedisOperation {
     fn push(self, to: &mut Connection, key: &str, value: &str) {
         match self {
             Self::Get => to.push(&["GET", key]),

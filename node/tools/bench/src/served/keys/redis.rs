@@ -6,12 +6,12 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 use std::{fs, io};
 
-use boot::world::Used;
-use testkit::local_cluster::{Ports, Process};
+use boot::world::TimeUsage;
+use testkit::local_cluster::{OwnedProcess, ReservedPorts};
 use tokio::time::sleep;
 
 use super::connection::Endpoint;
-use crate::scratch::Scratch;
+use crate::scratch::BenchFolder;
 
 /// Most polls until the primary answers and its replicas follow.
 const POLLS_MAX: u32 = 300;
@@ -23,13 +23,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const REPLICAS: u64 = 2;
 
 /// The processes, in a folder of their own.
-pub(super) struct Redis {
-    processes: Vec<Process>,
-    ports: Ports,
-    folder: Scratch,
+pub(super) struct RedisProcesses {
+    processes: Vec<OwnedProcess>,
+    ports: ReservedPorts,
+    folder: BenchFolder,
 }
 
-impl Redis {
+impl RedisProcesses {
     /// Starts one process without persistence.
     pub(super) async fn volatile(program: &Path) -> io::Result<(Self, Endpoint)> {
         Self::start(program, &["--appendonly", "no"], 0).await
@@ -43,7 +43,10 @@ impl Redis {
     /// CPU time of all processes, with the children that have rewritten their logs.
     pub(super) fn cpu(&self) -> Duration {
         let pids = self.processes.iter().map(|it| it.0.id().cast_signed());
-        pids.flat_map(|it| [Used::by(it), Used::by_children(it)]).flatten().map(|it| it.cpu).sum()
+        pids.flat_map(|it| [TimeUsage::by(it), TimeUsage::by_children(it)])
+            .flatten()
+            .map(|it| it.cpu)
+            .sum()
     }
 
     async fn start(
@@ -51,8 +54,11 @@ impl Redis {
         settings: &[&str],
         replicas: u64,
     ) -> io::Result<(Self, Endpoint)> {
-        let mut redis =
-            Self { processes: Vec::new(), ports: Ports::default(), folder: Scratch::new()? };
+        let mut redis = Self {
+            processes: Vec::new(),
+            ports: ReservedPorts::default(),
+            folder: BenchFolder::new()?,
+        };
         let primary = redis.spawn(program, settings)?;
         let port = primary.port().to_string();
         for _ in 0..replicas {
@@ -83,7 +89,7 @@ impl Redis {
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .spawn()
-            .map(Process);
+            .map(OwnedProcess);
         let advice = "install Redis (Debian: redis-server), or name it with --redis-server";
         let explain = |error| io::Error::other(format!("{}: {error}; {advice}", program.display()));
         self.processes.push(process.map_err(explain)?);

@@ -8,11 +8,13 @@ use clap::{Args, ValueEnum};
 use tokio::time::Instant;
 
 use super::connection::Endpoint;
-use super::load::{BOARD, Clients, LIST, Load, Operation, Tally, Until};
-use super::redis::{Redis, benchmark};
+use super::load::{
+    BOARD, LIST, RedisClientStats, RedisClients, RedisLoad, RedisOperation, StopCondition,
+};
+use super::redis::{RedisProcesses, benchmark};
 use super::stores::Stores;
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 use crate::served::latency::Sorted;
 use crate::served::target::{ServedError, Target};
 
@@ -108,27 +110,27 @@ enum Scenario {
 }
 
 /// A server under a load.
-struct Subject<'a> {
+struct ServerUnderLoad<'a> {
     case: String,
     endpoint: &'a Endpoint,
-    load: Cell<Load>,
+    load: Cell<RedisLoad>,
     /// CPU time of all its processes.
     cpu: &'a dyn Fn() -> Duration,
 }
 
 /// One measurement of a subject.
-struct Round {
+struct MeasurementRound {
     rate: f64,
     rate_per_cpu: f64,
     errors: u64,
     took: Sorted,
 }
 
-type Measured = Result<Vec<Figure>, ServedError>;
+type RedisMeasurement = Result<Vec<Figure>, ServedError>;
 
 impl Keys {
     /// Measures each scenario.
-    pub(crate) async fn run(&self, progress: &Progress) -> Measured {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> RedisMeasurement {
         let mut figures = Vec::new();
         for scenario in &self.scenarios {
             let (stores, _) = Stores::start(&self.target, &self.layout, progress).await?;
@@ -144,40 +146,45 @@ impl Keys {
         Ok(figures)
     }
 
-    async fn durable(&self, stores: &Stores, progress: &Progress) -> Measured {
-        let (redis, primary) = Redis::durable(&self.redis_server).await?;
+    async fn durable(&self, stores: &Stores, progress: &BenchProgress) -> RedisMeasurement {
+        let (redis, primary) = RedisProcesses::durable(&self.redis_server).await?;
         let store = stores.durable().await?;
-        let load = |operation| Load { depth: 1, ..self.load(operation) };
+        let load = |operation| RedisLoad { depth: 1, ..self.load(operation) };
         let (of_roost, of_redis) = (|| stores.cpu(), || redis.cpu());
         let pair = [
-            Subject::new("durable set roost", &store, load(Operation::Set), &of_roost),
-            Subject::new("durable set redis", &primary, load(Operation::SetAndWait), &of_redis),
+            ServerUnderLoad::new("durable set roost", &store, load(RedisOperation::Set), &of_roost),
+            ServerUnderLoad::new(
+                "durable set redis",
+                &primary,
+                load(RedisOperation::SetAndWait),
+                &of_redis,
+            ),
         ];
         self.compare(pair, progress).await
     }
 
-    async fn volatile(&self, stores: &Stores, progress: &Progress) -> Measured {
-        let (redis, server) = Redis::volatile(&self.redis_server).await?;
+    async fn volatile(&self, stores: &Stores, progress: &BenchProgress) -> RedisMeasurement {
+        let (redis, server) = RedisProcesses::volatile(&self.redis_server).await?;
         let store = stores.volatile().await?;
         progress.begin(format!("writing {} keys", self.key_count));
         for endpoint in [&store, &server] {
-            self.send(endpoint, self.load(Operation::Set), self.key_count).await?;
+            self.send(endpoint, self.load(RedisOperation::Set), self.key_count).await?;
         }
         let (of_roost, of_redis) = (|| stores.cpu(), || redis.cpu());
         let mut figures = Vec::new();
-        for (name, operation) in [("get", Operation::Get), ("set", Operation::Set)] {
+        for (name, operation) in [("get", RedisOperation::Get), ("set", RedisOperation::Set)] {
             let load = self.load(operation);
             let pair = [
-                Subject::new(&format!("volatile {name} roost"), &store, load, &of_roost),
-                Subject::new(&format!("volatile {name} redis"), &server, load, &of_redis),
+                ServerUnderLoad::new(&format!("volatile {name} roost"), &store, load, &of_roost),
+                ServerUnderLoad::new(&format!("volatile {name} redis"), &server, load, &of_redis),
             ];
             figures.extend(self.compare(pair, progress).await?);
         }
         Ok(figures)
     }
 
-    async fn benchmark(&self, stores: &Stores, progress: &Progress) -> Measured {
-        let (redis, server) = Redis::volatile(&self.redis_server).await?;
+    async fn benchmark(&self, stores: &Stores, progress: &BenchProgress) -> RedisMeasurement {
+        let (redis, server) = RedisProcesses::volatile(&self.redis_server).await?;
         let (store, mut figures) = (stores.volatile().await?, Vec::new());
         for test in ["set", "get"] {
             let options =
@@ -204,31 +211,41 @@ impl Keys {
         Ok(figures)
     }
 
-    async fn ranks(&self, stores: &Stores, progress: &Progress) -> Measured {
+    async fn ranks(&self, stores: &Stores, progress: &BenchProgress) -> RedisMeasurement {
         let (large, small) = (stores.durable().await?, stores.create("small", None).await?);
         let sets =
             [("ranks large", &large, self.members), ("ranks small", &small, self.members / 100)];
         let (cpu, mut figures) = (|| stores.cpu(), Vec::new());
         for (case, store, key_count) in sets {
             progress.begin(format!("{case}: adding {key_count} members"));
-            self.send(store, Load { key_count, ..self.load(Operation::AddMember) }, key_count)
-                .await?;
+            self.send(
+                store,
+                RedisLoad { key_count, ..self.load(RedisOperation::AddMember) },
+                key_count,
+            )
+            .await?;
             figures.push(figure(case, "members", count(store, &["ZCARD", BOARD]).await?, "1"));
         }
         progress.sleep("ranks: settling".to_owned(), Duration::from_secs(self.idle_seconds)).await;
         let pair = sets.map(|(case, store, key_count)| {
-            Subject::new(case, store, Load { key_count, ..self.load(Operation::Rank) }, &cpu)
+            ServerUnderLoad::new(
+                case,
+                store,
+                RedisLoad { key_count, ..self.load(RedisOperation::Rank) },
+                &cpu,
+            )
         });
         figures.extend(self.compare(pair, progress).await?);
         Ok(figures)
     }
 
-    async fn expiry(&self, stores: &Stores, progress: &Progress) -> Measured {
+    async fn expiry(&self, stores: &Stores, progress: &BenchProgress) -> RedisMeasurement {
         let both = [("durable", stores.durable().await?), ("both", stores.volatile().await?)];
         let mut figures = self.idle("expiry empty", stores, progress).await?;
         for (name, store) in both {
             progress.begin(format!("writing {} keys with an expiry", self.expiring));
-            let load = Load { key_count: self.expiring, ..self.load(Operation::SetExpiring) };
+            let load =
+                RedisLoad { key_count: self.expiring, ..self.load(RedisOperation::SetExpiring) };
             self.send(&store, load, self.expiring).await?;
             let case = format!("expiry {name}");
             figures.extend(self.idle(&case, stores, progress).await?);
@@ -237,19 +254,21 @@ impl Keys {
         Ok(figures)
     }
 
-    async fn queue(&self, stores: &Stores, progress: &Progress) -> Measured {
+    async fn queue(&self, stores: &Stores, progress: &BenchProgress) -> RedisMeasurement {
         let (store, cpu) = (stores.durable().await?, || stores.cpu());
-        let load = Load { depth: self.pipeline.div_ceil(2), ..self.load(Operation::PushAndPop) };
+        let load =
+            RedisLoad { depth: self.pipeline.div_ceil(2), ..self.load(RedisOperation::PushAndPop) };
         let phases = [
             ("queue new", load, 0),
             ("queue used", load, self.items),
-            ("queue backlog", self.load(Operation::Push), self.backlog),
+            ("queue backlog", self.load(RedisOperation::Push), self.backlog),
         ];
         let mut figures = Vec::new();
         for (case, before, items) in phases {
             progress.begin(format!("{case}: sending {items} items"));
             self.send(&store, before, items).await?;
-            let (subject, mut rounds) = (Subject::new(case, &store, load, &cpu), Vec::new());
+            let (subject, mut rounds) =
+                (ServerUnderLoad::new(case, &store, load, &cpu), Vec::new());
             for _ in 0..self.rounds {
                 rounds.push(self.round(&subject, progress).await?);
             }
@@ -259,25 +278,32 @@ impl Keys {
         Ok(figures)
     }
 
-    fn load(&self, operation: Operation) -> Load {
+    fn load(&self, operation: RedisOperation) -> RedisLoad {
         let (depth, key_count, value_bytes) = (self.pipeline, self.key_count, self.value_bytes);
-        Load { operation, depth, key_count, skipped_count: 0, value_bytes }
+        RedisLoad { operation, depth, key_count, skipped_count: 0, value_bytes }
     }
 
     /// Sends so many operations without measuring them.
-    async fn send(&self, to: &Endpoint, load: Load, count: u64) -> Result<(), ServedError> {
-        Clients::connect(to, self.clients).await?.run(load, Until::Sent(count)).await?;
+    async fn send(&self, to: &Endpoint, load: RedisLoad, count: u64) -> Result<(), ServedError> {
+        RedisClients::connect(to, self.clients)
+            .await?
+            .run(load, StopCondition::Sent(count))
+            .await?;
         Ok(())
     }
 
     /// Measures a subject and its yardstick in turn. A share is the median of the ratios within each round.
-    async fn compare(&self, [one, other]: [Subject<'_>; 2], progress: &Progress) -> Measured {
+    async fn compare(
+        &self,
+        [one, other]: [ServerUnderLoad<'_>; 2],
+        progress: &BenchProgress,
+    ) -> RedisMeasurement {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..self.rounds {
             ours.push(self.round(&one, progress).await?);
             theirs.push(self.round(&other, progress).await?);
         }
-        let ratio = |of: fn(&Round) -> f64| {
+        let ratio = |of: fn(&MeasurementRound) -> f64| {
             median(ours.iter().zip(&theirs).map(|(ours, theirs)| of(ours) / of(theirs)))
         };
         let shares = [
@@ -288,15 +314,19 @@ impl Keys {
         Ok([&medians(&one.case, &ours)[..], &shares, &medians(&other.case, &theirs)].concat())
     }
 
-    async fn round(&self, of: &Subject<'_>, progress: &Progress) -> Result<Round, ServedError> {
+    async fn round(
+        &self,
+        of: &ServerUnderLoad<'_>,
+        progress: &BenchProgress,
+    ) -> Result<MeasurementRound, ServedError> {
         progress.begin(format!("{}: measuring", of.case));
-        let mut clients = Clients::connect(of.endpoint, self.clients).await?;
+        let mut clients = RedisClients::connect(of.endpoint, self.clients).await?;
         let duration = Duration::from_secs(self.seconds);
         let warm_up = of.run(&mut clients, duration.min(WARM_UP_MAX)).await?;
         let (began, before) = (Instant::now(), (of.cpu)());
         let tally = of.run(&mut clients, duration).await?;
         let (elapsed, cpu) = (began.elapsed(), (of.cpu)().saturating_sub(before));
-        Ok(Round {
+        Ok(MeasurementRound {
             rate: as_float(tally.done) / elapsed.as_secs_f64(),
             rate_per_cpu: as_float(tally.done) / cpu.max(CPU_TICK).as_secs_f64(),
             errors: warm_up.errors + tally.errors,
@@ -305,7 +335,12 @@ impl Keys {
     }
 
     /// Measures the cluster while no client is connected.
-    async fn idle(&self, case: &str, stores: &Stores, progress: &Progress) -> Measured {
+    async fn idle(
+        &self,
+        case: &str,
+        stores: &Stores,
+        progress: &BenchProgress,
+    ) -> RedisMeasurement {
         let duration = Duration::from_secs(self.idle_seconds);
         progress.sleep(format!("{case}: settling"), duration).await;
         let (commits, before) = (stores.commits().await?, stores.cpu());
@@ -319,16 +354,25 @@ impl Keys {
     }
 }
 
-impl<'a> Subject<'a> {
-    fn new(case: &str, endpoint: &'a Endpoint, load: Load, cpu: &'a dyn Fn() -> Duration) -> Self {
+impl<'a> ServerUnderLoad<'a> {
+    fn new(
+        case: &str,
+        endpoint: &'a Endpoint,
+        load: RedisLoad,
+        cpu: &'a dyn Fn() -> Duration,
+    ) -> Self {
         Self { case: case.to_owned(), endpoint, load: Cell::new(load), cpu }
     }
 
-    async fn run(&self, clients: &mut Clients, duration: Duration) -> Result<Tally, ServedError> {
+    async fn run(
+        &self,
+        clients: &mut RedisClients,
+        duration: Duration,
+    ) -> Result<RedisClientStats, ServedError> {
         let mut load = self.load.get();
-        let tally = clients.run(load, Until::Elapsed(duration)).await?;
+        let tally = clients.run(load, StopCondition::Elapsed(duration)).await?;
         // A round reaches few members of a large set. A repeat of them would find their blocks in the cache.
-        if matches!(load.operation, Operation::Rank) {
+        if matches!(load.operation, RedisOperation::Rank) {
             load.skipped_count += tally.done;
             self.load.set(load);
         }
@@ -343,8 +387,8 @@ async fn count(store: &Endpoint, command: &[&str]) -> Result<f64, ServedError> {
 }
 
 /// The figures of a case: medians of its rounds, and the sum of their errors.
-fn medians(case: &str, rounds: &[Round]) -> Vec<Figure> {
-    let of = |value: fn(&Round) -> f64| median(rounds.iter().map(value));
+fn medians(case: &str, rounds: &[MeasurementRound]) -> Vec<Figure> {
+    let of = |value: fn(&MeasurementRound) -> f64| median(rounds.iter().map(value));
     vec![
         figure(case, "rate", of(|it| it.rate), "1/s"),
         figure(case, "rate_per_cpu", of(|it| it.rate_per_cpu), "1/CPU s"),

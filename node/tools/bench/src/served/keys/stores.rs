@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::connection::Endpoint;
-use crate::progress::Progress;
-use crate::served::map::Copies;
-use crate::served::operator::Operator;
-use crate::served::spawned::Spawned;
-use crate::served::target::{Cluster, ServedError, Target};
+use crate::progress::BenchProgress;
+use crate::served::map::ReplicaPositions;
+use crate::served::operator::BenchOperatorClient;
+use crate::served::spawned::SpawnedCluster;
+use crate::served::target::{ServedError, Target, TargetCluster};
 
 /// Memory of a volatile store, in bytes: so much that nothing is evicted.
 const MEMORY_BYTES: u64 = 1 << 40;
@@ -28,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The cluster.
 pub(in crate::served) struct Stores {
-    pub(in crate::served) spawned: Spawned,
+    pub(in crate::served) spawned: SpawnedCluster,
     token: String,
     addresses: Vec<SocketAddr>,
     layout: String,
@@ -50,8 +50,8 @@ impl Stores {
     pub(in crate::served) async fn start(
         target: &Target,
         layout: &str,
-        progress: &Progress,
-    ) -> Result<(Self, Cluster), ServedError> {
+        progress: &BenchProgress,
+    ) -> Result<(Self, TargetCluster), ServedError> {
         let target = target.with_variable("ROOST_STORES", r#"{listen = "127.0.0.1:0"}"#);
         let (cluster, spawned) = target.spawn("their CPU time is measured", progress).await?;
         let addresses = ports(&spawned.urls(), &cluster.token).await?;
@@ -76,7 +76,7 @@ impl Stores {
 
     /// Records that all shards have committed.
     pub(super) async fn commits(&self) -> Result<u64, ServedError> {
-        Ok(Copies::ask(&self.spawned.urls(), &self.token).await?.records)
+        Ok(ReplicaPositions::ask(&self.spawned.urls(), &self.token).await?.records)
     }
 
     /// Creates a store and a key for it. With a memory budget the store is volatile.
@@ -108,7 +108,7 @@ impl Stores {
 
 /// The Redis ports of all nodes. A node that answers late is missing from the list.
 async fn ports(urls: &[String], token: &str) -> Result<Vec<SocketAddr>, ServedError> {
-    let operator = Operator::new(&urls[0], token)?;
+    let operator = BenchOperatorClient::new(&urls[0], token)?;
     for _ in 0..POLLS_MAX {
         let Ports { ports } = operator.get("store-ports").await?;
         if ports.len() == urls.len() {

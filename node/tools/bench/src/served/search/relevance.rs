@@ -7,14 +7,14 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::rival::Rival;
-use super::site::Site;
+use super::rival::SearchBaseline;
+use super::site::SearchCluster;
 use crate::figure::as_float;
 use crate::served::ServedError;
-use crate::served::load::{Request, all};
+use crate::served::load::{PreparedRequest, all};
 
 /// Queries that are sent at once.
-const IN_FLIGHT: usize = 4;
+const RELEVANCE_IN_FLIGHT: usize = 4;
 
 #[derive(Deserialize)]
 pub(super) struct JudgedSet {
@@ -31,19 +31,22 @@ impl JudgedSet {
     }
 
     /// With the documents as the only posts of a site, and no field of a search but its query.
-    pub(super) async fn on_site(&self, site: &Site) -> Result<f64, ServedError> {
+    pub(super) async fn on_site(&self, site: &SearchCluster) -> Result<f64, ServedError> {
         let posts = site.publish(&self.documents).await?;
         site.settle().await?;
-        let queries: Vec<_> =
-            self.queries.iter().map(|it| Request::get("/v2/search?limit=10&", &it.0, "")).collect();
+        let queries: Vec<_> = self
+            .queries
+            .iter()
+            .map(|it| PreparedRequest::get("/v2/search?limit=10&", &it.0, ""))
+            .collect();
         let number = |hit: &Value| posts.iter().position(|it| *it == hit["post"]["post"]);
-        self.ndcg(&all(&site.urls, IN_FLIGHT, &queries).await?, "/items", number)
+        self.ndcg(&all(&site.urls, RELEVANCE_IN_FLIGHT, &queries).await?, "/items", number)
     }
 
     pub(super) async fn on_rival(&self, url: &str) -> Result<f64, ServedError> {
-        let rival = Rival::load(url, &self.documents).await?;
+        let rival = SearchBaseline::load(url, &self.documents).await?;
         let queries: Vec<_> = self.queries.iter().map(|it| rival.search(&it.0, "or")).collect();
-        let answers = all(&rival.urls, IN_FLIGHT, &queries).await?;
+        let answers = all(&rival.urls, RELEVANCE_IN_FLIGHT, &queries).await?;
         rival.delete().await?;
         self.ndcg(&answers, "/hits/hits", |hit| hit["_id"].as_str()?.parse().ok())
     }

@@ -6,17 +6,17 @@ use client::transport::{self, Transport};
 use serde_json::{Value, json};
 
 use crate::served::ServedError;
-use crate::served::load::Request;
+use crate::served::load::PreparedRequest;
 
 /// Documents of one bulk request.
 const BULK_DOCUMENTS: usize = 10_000;
 
-pub(super) struct Rival {
+pub(super) struct SearchBaseline {
     pub urls: Vec<String>,
     index: String,
 }
 
-impl Rival {
+impl SearchBaseline {
     /// Makes an index of texts, with the analyzer for their language. Their numbers are their ids.
     pub(super) async fn load(url: &str, texts: &[String]) -> Result<Self, ServedError> {
         let rival = Self { urls: vec![url.to_owned()], index: format!("bench-{}", world::id()) };
@@ -39,11 +39,11 @@ impl Rival {
     }
 
     /// The ten best of the texts that have all words (`and`) or any (`or`), and their number.
-    pub(super) fn search(&self, text: &str, operator: &str) -> Request {
+    pub(super) fn search(&self, text: &str, operator: &str) -> PreparedRequest {
         let query = json!({ "match": { "body": { "query": text, "operator": operator } } });
         let body = json!({ "size": 10, "track_total_hits": true, "query": query }).to_string();
         let path = format!("/{}/_search", self.index);
-        Request { method: Method::POST, path, token: String::new(), body }
+        PreparedRequest { method: Method::POST, path, token: String::new(), body }
     }
 
     pub(super) async fn delete(self) -> Result<(), ServedError> {

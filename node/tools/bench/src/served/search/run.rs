@@ -11,12 +11,12 @@ use search_plugin::embedded::Baseline;
 use tokio::time::Instant;
 
 use super::relevance::JudgedSet;
-use super::rival::Rival;
-use super::site::{POSTS_IN_FLIGHT, Site};
-use super::texts::Texts;
+use super::rival::SearchBaseline;
+use super::site::{POSTS_IN_FLIGHT, SearchCluster};
+use super::texts::TextCorpus;
 use crate::figure::{Figure, as_float};
-use crate::progress::Progress;
-use crate::served::load::{Request, all, during};
+use crate::progress::BenchProgress;
+use crate::served::load::{PreparedRequest, all, during};
 use crate::served::target::{ServedError, Target};
 
 /// Accounts that share the posts and the searches.
@@ -83,13 +83,13 @@ fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> F
 
 impl Search {
     /// Measures.
-    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> Result<Vec<Figure>, ServedError> {
         let mut figures = Vec::new();
         for file in &self.relevance {
             let (set, name) =
                 (JudgedSet::read(file)?, file.file_stem().unwrap_or_default().display());
             // People are documents too, and would change the statistics of a small set.
-            let ours = set.on_site(&Site::start(&self.target, 1, progress).await?).await?;
+            let ours = set.on_site(&SearchCluster::start(&self.target, 1, progress).await?).await?;
             figures.push(figure(&format!("{name} roost"), "ndcg_at_10", 100.0 * ours, "%"));
             if let Some(url) = &self.rival {
                 figures.push(figure(
@@ -100,13 +100,13 @@ impl Search {
                 ));
             }
         }
-        let Some(texts) = self.texts.as_deref().map(Texts::read).transpose()? else {
+        let Some(texts) = self.texts.as_deref().map(TextCorpus::read).transpose()? else {
             return Ok(figures);
         };
         if self.scenarios.iter().any(|it| *it != Scenario::Indexing) {
             let posts: Vec<_> =
                 (0..self.posts.unwrap_or(texts.len())).map(|it| texts.post(it)).collect();
-            let site = Site::start(&self.target, ACCOUNTS, progress).await?;
+            let site = SearchCluster::start(&self.target, ACCOUNTS, progress).await?;
             for (step, some) in posts.chunks(POSTS_PER_STEP).enumerate() {
                 progress.begin(format!("publishing: {} of {}", step * POSTS_PER_STEP, posts.len()));
                 site.publish(some).await?;
@@ -132,17 +132,17 @@ impl Search {
 
     async fn queries(
         &self,
-        site: &Site,
-        texts: &Texts,
+        site: &SearchCluster,
+        texts: &TextCorpus,
         posts: &[String],
-        progress: &Progress,
+        progress: &BenchProgress,
     ) -> Result<Vec<Figure>, ServedError> {
         let queries: Vec<_> = (0..QUERIES).map(|it| texts.query(it)).collect();
         let ours = |token: &dyn Fn(usize) -> String| {
             let requests = queries
                 .iter()
                 .enumerate()
-                .map(|(turn, it)| Request::get("/v2/search?limit=10&", it, &token(turn)));
+                .map(|(turn, it)| PreparedRequest::get("/v2/search?limit=10&", it, &token(turn)));
             (site.urls.clone(), requests.collect::<Vec<_>>())
         };
         let mut cases = vec![
@@ -150,7 +150,7 @@ impl Search {
             ("accounts", ours(&|it| site.token(it).to_owned())),
         ];
         let rival = match &self.rival {
-            Some(url) => Some(Rival::load(url, posts).await?),
+            Some(url) => Some(SearchBaseline::load(url, posts).await?),
             None => None,
         };
         cases.extend(rival.iter().map(|it| {
@@ -201,9 +201,17 @@ impl Search {
     }
 
     /// Accounts ask for each prefix of popular searches.
-    async fn suggestions(&self, site: &Site, texts: &Texts) -> Result<Vec<Figure>, ServedError> {
+    async fn suggestions(
+        &self,
+        site: &SearchCluster,
+        texts: &TextCorpus,
+    ) -> Result<Vec<Figure>, ServedError> {
         let search = |turn: usize| {
-            Request::get("/v2/search?limit=1&", &texts.query(turn / POPULAR.1), site.token(turn))
+            PreparedRequest::get(
+                "/v2/search?limit=1&",
+                &texts.query(turn / POPULAR.1),
+                site.token(turn),
+            )
         };
         all(&site.urls, IN_FLIGHT, &(0..POPULAR.0 * POPULAR.1).map(search).collect::<Vec<_>>())
             .await?;
@@ -216,7 +224,7 @@ impl Search {
         });
         let requests: Vec<_> = prefixes
             .enumerate()
-            .map(|(turn, it)| Request::get("/v2/suggestions?", &it, site.token(turn)))
+            .map(|(turn, it)| PreparedRequest::get("/v2/suggestions?", &it, site.token(turn)))
             .collect();
         // The caches fill in the first pass.
         all(&site.urls, IN_FLIGHT, &requests).await?;
@@ -232,8 +240,8 @@ impl Search {
 
     async fn indexing(
         &self,
-        texts: &Texts,
-        progress: &Progress,
+        texts: &TextCorpus,
+        progress: &BenchProgress,
     ) -> Result<Vec<Figure>, ServedError> {
         let mut figures = Vec::new();
         let engines = [
@@ -241,9 +249,12 @@ impl Search {
             ("posts with search", "{engine = \"embedded\"}"),
         ];
         for (case, engine) in (0..self.rounds).flat_map(|_| engines) {
-            let site =
-                Site::start(&self.target.with_variable("ROOST_SEARCH", engine), ACCOUNTS, progress)
-                    .await?;
+            let site = SearchCluster::start(
+                &self.target.with_variable("ROOST_SEARCH", engine),
+                ACCOUNTS,
+                progress,
+            )
+            .await?;
             progress.begin(case);
             let posts: Vec<_> = (0..texts.len()).map(|it| site.post(it, &texts.post(it))).collect();
             let count =

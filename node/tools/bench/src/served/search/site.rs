@@ -7,10 +7,10 @@ use client::api::Api;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use crate::progress::Progress;
-use crate::served::load::{Request, all};
-use crate::served::operator::Operator;
-use crate::served::spawned::Spawned;
+use crate::progress::BenchProgress;
+use crate::served::load::{PreparedRequest, all};
+use crate::served::operator::BenchOperatorClient;
+use crate::served::spawned::SpawnedCluster;
 use crate::served::target::{ServedError, Target, register};
 
 /// Posts that are sent at once.
@@ -22,18 +22,18 @@ const POLL: (Duration, u32) = (Duration::from_secs(1), 3_600);
 /// Pause between two searches for a new post.
 const DELAY_STEP: Duration = Duration::from_millis(20);
 
-pub(super) struct Site {
-    pub spawned: Spawned,
+pub(super) struct SearchCluster {
+    pub spawned: SpawnedCluster,
     pub urls: Vec<String>,
-    operator: Operator,
+    operator: BenchOperatorClient,
     tokens: Vec<String>,
 }
 
-impl Site {
+impl SearchCluster {
     pub(super) async fn start(
         target: &Target,
         accounts: usize,
-        progress: &Progress,
+        progress: &BenchProgress,
     ) -> Result<Self, ServedError> {
         let (cluster, spawned) = target.spawn("it needs an empty index", progress).await?;
         let (urls, mut tokens) = (spawned.urls(), Vec::new());
@@ -41,7 +41,12 @@ impl Site {
         for _ in 0..accounts {
             tokens.push(register(&api, &cluster).await?);
         }
-        Ok(Self { operator: Operator::new(&urls[0], &cluster.token)?, spawned, urls, tokens })
+        Ok(Self {
+            operator: BenchOperatorClient::new(&urls[0], &cluster.token)?,
+            spawned,
+            urls,
+            tokens,
+        })
     }
 
     /// The token of the account whose turn it is.
@@ -49,9 +54,9 @@ impl Site {
         &self.tokens[turn % self.tokens.len()]
     }
 
-    pub(super) fn post(&self, turn: usize, text: &str) -> Request {
+    pub(super) fn post(&self, turn: usize, text: &str) -> PreparedRequest {
         let (path, body) = ("/v2/posts".to_owned(), json!({ "body": text }).to_string());
-        Request { method: Method::POST, path, token: self.token(turn).to_owned(), body }
+        PreparedRequest { method: Method::POST, path, token: self.token(turn).to_owned(), body }
     }
 
     /// Publishes texts, and yields the ids of their posts.
@@ -69,7 +74,7 @@ impl Site {
             let word = format!("w{}", began.elapsed().as_micros());
             self.publish(std::slice::from_ref(&word)).await?;
             let (published, search) =
-                (Instant::now(), [Request::get("/v2/search?matching=all&", &word, "")]);
+                (Instant::now(), [PreparedRequest::get("/v2/search?matching=all&", &word, "")]);
             while published.elapsed() < time
                 && serde_json::from_slice::<Value>(&all(&self.urls, 1, &search).await?[0])?["total"]
                     == 0

@@ -6,9 +6,9 @@ use crate::import::input;
 use crate::served::ServedError;
 
 /// Texts with one word at least.
-pub(super) struct Texts(Vec<String>);
+pub(super) struct TextCorpus(Vec<String>);
 
-impl Texts {
+impl TextCorpus {
     /// Reads the column `post` of a table.
     pub(super) fn read(file: &Path) -> Result<Self, ServedError> {
         let mut texts = input::posts(file, usize::MAX)?;

@@ -13,10 +13,10 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::deaf;
 use super::fixture::Fixture;
-use super::requests::Work;
-use super::traffic::{Arrivals, NOT_SENT, Sample, Samples, Traffic};
+use super::requests::SiteRequestKind;
+use super::traffic::{ArrivalProcess, NOT_SENT, RequestSample, TrafficGenerator, TrafficSamples};
 use crate::figure::{Figure, as_count, as_float};
-use crate::progress::Progress;
+use crate::progress::BenchProgress;
 use crate::served::files::failed;
 use crate::served::target::{ServedError, Target};
 
@@ -24,14 +24,14 @@ use crate::served::target::{ServedError, Target};
 const WARM_UP: Duration = Duration::from_secs(1);
 
 /// The steady load, each kind with the number of chat messages per request. It begins in the order of [`METRICS`].
-const STEADY: [(Work, u16); 7] = [
-    (Work::Chat, 1),
-    (Work::Feed, 2),
-    (Work::Set, 8),
-    (Work::Job, 16),
-    (Work::Search, 16),
-    (Work::Post, 40),
-    (Work::Upload(16 << 10), 80),
+const STEADY: [(SiteRequestKind, u16); 7] = [
+    (SiteRequestKind::Chat, 1),
+    (SiteRequestKind::Feed, 2),
+    (SiteRequestKind::Set, 8),
+    (SiteRequestKind::Job, 16),
+    (SiteRequestKind::Search, 16),
+    (SiteRequestKind::Post, 40),
+    (SiteRequestKind::Upload(16 << 10), 80),
 ];
 
 /// Names of the median, the p99, and its ratio to the control's.
@@ -128,11 +128,11 @@ enum Case {
     Overload,
 }
 
-type Measured = Result<Vec<Figure>, ServedError>;
+type SiteMeasurement = Result<Vec<Figure>, ServedError>;
 
 impl Site {
     /// Measures the chosen cases on one cluster.
-    pub(crate) async fn run(&self, progress: &Progress) -> Measured {
+    pub(crate) async fn run(&self, progress: &BenchProgress) -> SiteMeasurement {
         world::raise_files();
         let fixture = Fixture::start(&self.target, self.accounts.into(), progress).await?;
         let mut figures = Vec::new();
@@ -154,7 +154,7 @@ impl Site {
     }
 
     /// Measures each chosen case once, and then the resources that the nodes hold.
-    async fn round(&self, fixture: &Fixture, progress: &Progress) -> Measured {
+    async fn round(&self, fixture: &Fixture, progress: &BenchProgress) -> SiteMeasurement {
         let mut figures = Vec::new();
         let cases = Case::value_variants().iter().copied();
         for case in cases.filter(|it| self.beside.is_empty() || self.beside.contains(it)) {
@@ -178,29 +178,34 @@ impl Site {
         Ok(figures)
     }
 
-    async fn measure(&self, case: Case, fixture: &Fixture, progress: &Progress) -> Measured {
+    async fn measure(
+        &self,
+        case: Case,
+        fixture: &Fixture,
+        progress: &BenchProgress,
+    ) -> SiteMeasurement {
         let mut callers = &fixture.busy;
         let (work, connections) = match case {
             Case::None => return Ok(self.undisturbed(fixture).await),
             Case::Control => return self.control(fixture).await,
-            Case::Upload => (Work::Upload(usize::from(self.upload) << 20), 1),
-            Case::Mset => (Work::Mset(self.keys), 1),
-            Case::Script => (Work::Script, 1),
-            Case::Feeds => (Work::Feed, 256),
-            Case::Chat => (Work::Chat, 256),
-            Case::Search => (Work::Search, 64),
-            Case::Jobs => (Work::Job, 64),
-            Case::Values => (Work::Value(usize::from(self.value) << 20), 1),
+            Case::Upload => (SiteRequestKind::Upload(usize::from(self.upload) << 20), 1),
+            Case::Mset => (SiteRequestKind::Mset(self.keys), 1),
+            Case::Script => (SiteRequestKind::Script, 1),
+            Case::Feeds => (SiteRequestKind::Feed, 256),
+            Case::Chat => (SiteRequestKind::Chat, 256),
+            Case::Search => (SiteRequestKind::Search, 64),
+            Case::Jobs => (SiteRequestKind::Job, 64),
+            Case::Values => (SiteRequestKind::Value(usize::from(self.value) << 20), 1),
             Case::Deaf => return self.deaf(fixture).await,
-            Case::Connections => (Work::Feed, self.connections),
+            Case::Connections => (SiteRequestKind::Feed, self.connections),
             Case::Fanout => {
                 callers = fixture.author(self.followers, progress).await?;
                 // The second post keeps the author's queue of pushes from running empty.
-                (Work::Fanout, 2)
+                (SiteRequestKind::Fanout, 2)
             }
             Case::Overload => return self.overload(fixture).await,
         };
-        let traffic = Traffic { work, connections, arrivals: Arrivals::Closed };
+        let traffic = TrafficGenerator { work, connections, arrivals: ArrivalProcess::Closed };
         let alone = traffic.run_isolated(callers, self.window(fixture, 3).await).await?;
         let window = self.window(fixture, 1).await;
         let busy = traffic.run_isolated(callers, window.clone());
@@ -230,7 +235,7 @@ impl Site {
         figures
     }
 
-    async fn control(&self, fixture: &Fixture) -> Measured {
+    async fn control(&self, fixture: &Fixture) -> SiteMeasurement {
         let window = self.window(fixture, 1).await;
         let end = window.end;
         let spinning = spawn_blocking(move || {
@@ -243,7 +248,7 @@ impl Site {
         Ok(figures)
     }
 
-    async fn deaf(&self, fixture: &Fixture) -> Measured {
+    async fn deaf(&self, fixture: &Fixture) -> SiteMeasurement {
         let window = self.window(fixture, 1).await;
         let opening = deaf::open(&fixture.busy, window.end);
         let (streams, mut figures) = join(opening, self.observe(fixture, window)).await;
@@ -251,15 +256,19 @@ impl Site {
         Ok(figures)
     }
 
-    async fn overload(&self, fixture: &Fixture) -> Measured {
+    async fn overload(&self, fixture: &Fixture) -> SiteMeasurement {
         let usual = self.steady(fixture, self.window(fixture, 3).await).await;
-        let closed = Traffic { work: Work::Mixed, connections: 256, arrivals: Arrivals::Closed };
+        let closed = TrafficGenerator {
+            work: SiteRequestKind::Mixed,
+            connections: 256,
+            arrivals: ArrivalProcess::Closed,
+        };
         let saturate =
             async || closed.run_isolated(&fixture.site, self.window(fixture, 1).await).await;
         let peak = saturate().await?.rate();
 
-        let arrivals = Arrivals::Overload(as_count(OVERLOAD_FACTOR * peak).max(1));
-        let open = Traffic { connections: self.connections, arrivals, ..closed };
+        let arrivals = ArrivalProcess::Overload(as_count(OVERLOAD_FACTOR * peak).max(1));
+        let open = TrafficGenerator { connections: self.connections, arrivals, ..closed };
         let window = self.window(fixture, 1).await;
         let end = window.end;
         let after = async {
@@ -308,11 +317,14 @@ impl Site {
     }
 
     /// Runs the steady load, with connections for one second of requests. Returns samples in the order of [`STEADY`].
-    async fn steady(&self, fixture: &Fixture, window: Range<Instant>) -> Vec<Samples> {
+    async fn steady(&self, fixture: &Fixture, window: Range<Instant>) -> Vec<TrafficSamples> {
         let generators = (0_u32..).zip(STEADY).map(|(index, (work, divisor))| {
             let (rate, window) = (self.rate.div_ceil(divisor), window.clone());
-            let traffic =
-                Traffic { work, connections: rate, arrivals: Arrivals::Open(rate.into()) };
+            let traffic = TrafficGenerator {
+                work,
+                connections: rate,
+                arrivals: ArrivalProcess::Open(rate.into()),
+            };
             async move {
                 sleep(STAGGER * index).await;
                 traffic.run(&fixture.site, window).await
@@ -324,7 +336,7 @@ impl Site {
 
 /// Returns the seconds from `since` to the end of the last step in which more than a tenth of the requests failed or
 /// took over twice the usual p99.
-fn recovery(usual: &Samples, after: &Samples, since: Instant) -> f64 {
+fn recovery(usual: &TrafficSamples, after: &TrafficSamples, since: Instant) -> f64 {
     let limit = Duration::from_secs_f64(2.0 * usual.latencies().ms(990) / 1e3);
     let mut steps: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
     for sample in after.measured() {
@@ -348,7 +360,10 @@ fn ratios(measured: &[Figure], earlier: &[Figure]) -> Vec<Figure> {
 }
 
 /// Counts failed requests, in total and by error code. The code becomes a suffix of the case.
-fn errors<'a>(metric: &'static str, samples: impl Iterator<Item = &'a Sample>) -> Vec<Figure> {
+fn errors<'a>(
+    metric: &'static str,
+    samples: impl Iterator<Item = &'a RequestSample>,
+) -> Vec<Figure> {
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
     for code in samples.filter_map(|it| it.error.as_deref()) {
         *counts.entry(code).or_default() += 1;

@@ -8,18 +8,18 @@ use serde_json::json;
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
-use super::requests::{Callers, MEMBERS, Member, ONLINE_MAX, text};
+use super::requests::{Callers, MEMBERS, ONLINE_MAX, SiteMember, text};
 use crate::import::{Account, Graph};
-use crate::progress::Progress;
-use crate::served::audience::Audience;
+use crate::progress::BenchProgress;
+use crate::served::audience::SubscriberPool;
 use crate::served::chat::gather;
 use crate::served::files::failed;
 use crate::served::keys::Stores;
-use crate::served::load::{self, Request};
+use crate::served::load::{self, PreparedRequest};
 use crate::served::map::terms;
 use crate::served::publishing::people;
-use crate::served::spawned::Spawned;
-use crate::served::target::{Cluster, ServedError, Target};
+use crate::served::spawned::SpawnedCluster;
+use crate::served::target::{ServedError, Target, TargetCluster};
 
 /// Accounts that each account follows.
 const FOLLOWS: usize = 8;
@@ -34,7 +34,7 @@ const POSTS_IN_FLIGHT: usize = 16;
 const AUTHOR_NUMBER: u64 = 100_000;
 
 /// Poll interval for the CPU time of the nodes.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const FIXTURE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Most CPU time of an idle cluster in that interval.
 const IDLE_CPU_MAX: Duration = Duration::from_millis(100);
@@ -48,9 +48,9 @@ pub(super) struct Fixture {
     /// The popular author, once a case has needed it.
     author: OnceCell<Arc<Callers>>,
     /// The sockets on each node.
-    audiences: Vec<Audience>,
+    audiences: Vec<SubscriberPool>,
     stores: Stores,
-    cluster: Cluster,
+    cluster: TargetCluster,
     /// Sum of the Raft terms before the first case.
     initial_terms: u64,
 }
@@ -60,7 +60,7 @@ impl Fixture {
     pub(super) async fn start(
         target: &Target,
         count: usize,
-        progress: &Progress,
+        progress: &BenchProgress,
     ) -> Result<Self, ServedError> {
         let (stores, cluster) = Stores::start(target, "single", progress).await?;
         let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
@@ -74,7 +74,7 @@ impl Fixture {
         let mut members = Vec::new();
         for group in accounts.chunks(MEMBERS) {
             let room = gather(&urls, group).await.map_err(failed)?;
-            members.extend(group.iter().map(|it| Member {
+            members.extend(group.iter().map(|it| SiteMember {
                 token: it.token.clone(),
                 conversation: room.conversation.clone(),
             }));
@@ -84,7 +84,7 @@ impl Fixture {
         let (online, mut audiences) = (&accounts[..count.min(ONLINE_MAX)], Vec::new());
         for (group, node) in online.chunks(online.len().div_ceil(urls.len())).zip(urls.chunks(1)) {
             let channel = |it: &Account| format!("chat:{}", it.user);
-            audiences.push(Audience::open_at(node, None, group, channel, progress).await?);
+            audiences.push(SubscriberPool::open_at(node, None, group, channel, progress).await?);
         }
         let callers = |members, store| {
             let operator_token = cluster.token.clone();
@@ -100,14 +100,14 @@ impl Fixture {
     pub(super) async fn author(
         &self,
         followers: u32,
-        progress: &Progress,
+        progress: &BenchProgress,
     ) -> Result<&Arc<Callers>, ServedError> {
         let create = Box::pin(async {
             let accounts = people(&star(followers), &self.cluster, progress).await?;
             // Posts are pushed in the order of user ids.
             let last = accounts[1..].iter().max_by_key(|it| &it.user).expect("there is a follower");
             let members = [&accounts[0], last]
-                .map(|it| Member { token: it.token.clone(), conversation: String::new() });
+                .map(|it| SiteMember { token: it.token.clone(), conversation: String::new() });
             Ok::<_, ServedError>(Arc::new(Callers {
                 members: members.into(),
                 ..Callers::clone(&self.busy)
@@ -117,7 +117,7 @@ impl Fixture {
     }
 
     /// Returns the processes of the nodes.
-    pub(super) fn nodes(&self) -> &Spawned {
+    pub(super) fn nodes(&self) -> &SpawnedCluster {
         &self.stores.spawned
     }
 
@@ -131,7 +131,7 @@ impl Fixture {
         let deadline = Instant::now() + timeout;
         while Instant::now() < deadline {
             let before = self.stores.cpu();
-            sleep(POLL_INTERVAL).await;
+            sleep(FIXTURE_POLL_INTERVAL).await;
             if self.stores.cpu() <= before + IDLE_CPU_MAX {
                 break;
             }
@@ -140,7 +140,7 @@ impl Fixture {
 
     /// Counts the chat messages that the sockets have received.
     pub(super) fn deliveries(&self) -> u64 {
-        self.audiences.iter().map(Audience::received).sum()
+        self.audiences.iter().map(SubscriberPool::received).sum()
     }
 
     /// Stops the cluster. Returns the number of sockets that were disconnected or saw a gap.
@@ -168,7 +168,7 @@ fn star(followers: u32) -> Graph {
     Graph { people, follows }
 }
 
-fn post(author: &Account) -> Request {
+fn post(author: &Account) -> PreparedRequest {
     let (path, body) = ("/v2/posts".to_owned(), json!({ "body": text() }).to_string());
-    Request { method: Method::POST, path, token: author.token.clone(), body }
+    PreparedRequest { method: Method::POST, path, token: author.token.clone(), body }
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use serde::Deserialize;
 use tokio::time::sleep;
 
-use crate::served::http::Http;
+use crate::served::http::HttpLoadConnection;
 use crate::served::keys::{Connection, Endpoint};
 
 /// Members of a conversation.
@@ -33,7 +33,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A kind of request.
 #[derive(Clone, Copy)]
-pub(super) enum Work {
+pub(super) enum SiteRequestKind {
     Chat,
     /// A post of the first member, until it is in the feed of the second.
     Fanout,
@@ -57,7 +57,7 @@ pub(super) enum Work {
 #[derive(Clone)]
 pub(super) struct Callers {
     pub(super) urls: Vec<String>,
-    pub(super) members: Vec<Member>,
+    pub(super) members: Vec<SiteMember>,
     pub(super) store: Endpoint,
     /// Only the operator can enqueue probe jobs.
     pub(super) operator_token: String,
@@ -65,16 +65,16 @@ pub(super) struct Callers {
 
 /// An account and its conversation.
 #[derive(Clone)]
-pub(super) struct Member {
+pub(super) struct SiteMember {
     pub(super) token: String,
     pub(super) conversation: String,
 }
 
 /// A client with one request in flight. It reconnects after a request was cancelled.
-pub(super) struct Client {
+pub(super) struct SiteClient {
     callers: Arc<Callers>,
     number: usize,
-    http: Http,
+    http: HttpLoadConnection,
     store: Option<Connection>,
     /// The last upload, whose buffer is reused.
     content: Bytes,
@@ -84,55 +84,59 @@ pub(super) struct Client {
 
 /// The fields that are read from replies and refusals.
 #[derive(Default, Deserialize)]
-struct Fields<'a> {
+struct SiteReplyFields<'a> {
     #[serde(borrow)]
     code: Option<&'a str>,
     #[serde(borrow)]
     file: Option<&'a str>,
 }
 
-impl Client {
+impl SiteClient {
     /// Creates a client of the node that its number selects.
     pub(super) fn new(callers: Arc<Callers>, number: usize) -> Self {
-        let http = Http::new(&callers.urls[number % callers.urls.len()], "");
+        let http = HttpLoadConnection::new(&callers.urls[number % callers.urls.len()], "");
         Self { callers, number, http, store: None, content: Bytes::new(), value: String::new() }
     }
 
     /// Sends one request as a random account. Returns the error code if it fails.
-    pub(super) async fn send(&mut self, work: Work) -> Result<(), String> {
+    pub(super) async fn send(&mut self, work: SiteRequestKind) -> Result<(), String> {
         let callers = Arc::clone(&self.callers);
         let members = &callers.members;
         let member = draw(members);
         let token = &member.token;
         match work {
-            Work::Chat => self.chat(draw(&members[..members.len().min(ONLINE_MAX)])).await,
-            Work::Fanout => self.fan_out(&members[0], &members[1]).await,
-            Work::Mixed if world::chance().is_multiple_of(2) => self.chat(member).await,
-            Work::Feed | Work::Mixed => self.call(Method::GET, "/v2/me/feed", token).await,
-            Work::Job => {
+            SiteRequestKind::Chat => {
+                self.chat(draw(&members[..members.len().min(ONLINE_MAX)])).await
+            }
+            SiteRequestKind::Fanout => self.fan_out(&members[0], &members[1]).await,
+            SiteRequestKind::Mixed if world::chance().is_multiple_of(2) => self.chat(member).await,
+            SiteRequestKind::Feed | SiteRequestKind::Mixed => {
+                self.call(Method::GET, "/v2/me/feed", token).await
+            }
+            SiteRequestKind::Job => {
                 let path = "/v2/operator/queues/jobs.probe/jobs";
                 self.post(path, &callers.operator_token, r#"{"payload":"{}"}"#.to_owned()).await
             }
-            Work::Mset(count) => {
+            SiteRequestKind::Mset(count) => {
                 let value = word();
                 let keys: Vec<_> = (0..count).map(|it| format!("key:{it}")).collect();
                 let mut words = vec!["MSET"];
                 words.extend(keys.iter().flat_map(|it| [it.as_str(), value.as_str()]));
                 self.command(&words).await
             }
-            Work::Post => self.publish(token, &text()).await,
-            Work::Script => self.command(&["EVAL", SCRIPT, "0"]).await,
-            Work::Search => {
+            SiteRequestKind::Post => self.publish(token, &text()).await,
+            SiteRequestKind::Script => self.command(&["EVAL", SCRIPT, "0"]).await,
+            SiteRequestKind::Search => {
                 let path = format!("/v2/search?q={}+{}", word(), word());
                 self.call(Method::GET, &path, token).await
             }
-            Work::Set => self.command(&["SET", &word(), &text()]).await,
-            Work::Upload(bytes) => self.upload(token, bytes).await,
-            Work::Value(bytes) => self.set_value(bytes).await,
+            SiteRequestKind::Set => self.command(&["SET", &word(), &text()]).await,
+            SiteRequestKind::Upload(bytes) => self.upload(token, bytes).await,
+            SiteRequestKind::Value(bytes) => self.set_value(bytes).await,
         }
     }
 
-    async fn chat(&mut self, member: &Member) -> Result<(), String> {
+    async fn chat(&mut self, member: &SiteMember) -> Result<(), String> {
         let path = format!("/v2/conversations/{}/messages", member.conversation);
         let body = format!(r#"{{"body":"{}","client_id":"{}"}}"#, text(), world::chance());
         self.post(&path, &member.token, body).await
@@ -143,7 +147,7 @@ impl Client {
     }
 
     /// A post is acknowledged before its fan-out. Without the wait, the backlog would last through later cases.
-    async fn fan_out(&mut self, author: &Member, follower: &Member) -> Result<(), String> {
+    async fn fan_out(&mut self, author: &SiteMember, follower: &SiteMember) -> Result<(), String> {
         let text = text();
         self.publish(&author.token, &text).await?;
         loop {
@@ -221,7 +225,7 @@ fn word() -> String {
     format!("word{}", world::chance() % VOCABULARY)
 }
 
-fn draw(members: &[Member]) -> &Member {
+fn draw(members: &[SiteMember]) -> &SiteMember {
     &members[usize::try_from(world::chance() % members.len() as u64).expect("it is below a length")]
 }
 
@@ -232,6 +236,6 @@ fn successful((status, body): (StatusCode, Bytes)) -> Result<Bytes, String> {
     Err(format!("{} {}", status.as_str(), fields(&body).code.unwrap_or_default()))
 }
 
-fn fields(body: &[u8]) -> Fields<'_> {
+fn fields(body: &[u8]) -> SiteReplyFields<'_> {
     serde_json::from_slice(body).unwrap_or_default()
 }

@@ -8,11 +8,11 @@ use tokio::runtime::Builder;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
-use super::requests::{Callers, Client, Work};
+use super::requests::{Callers, SiteClient, SiteRequestKind};
 use crate::served::ServedError;
 use crate::served::files::failed;
 use crate::served::latency::{Latencies, Sorted};
-use crate::served::pace::Pace;
+use crate::served::pace::SendSchedule;
 use crate::served::way::NO_ANSWER;
 
 /// Error code of a request for which no connection was free.
@@ -32,7 +32,7 @@ const BACKOFF: Duration = Duration::from_millis(20);
 
 /// Arrival process of requests. Rates are per second.
 #[derive(Clone, Copy)]
-pub(super) enum Arrivals {
+pub(super) enum ArrivalProcess {
     /// Each connection sends its next request after the reply.
     Closed,
     /// Requests are due at a fixed rate, and wait for a free connection.
@@ -43,42 +43,46 @@ pub(super) enum Arrivals {
 
 /// A load generator.
 #[derive(Clone, Copy)]
-pub(super) struct Traffic {
-    pub(super) work: Work,
+pub(super) struct TrafficGenerator {
+    pub(super) work: SiteRequestKind,
     pub(super) connections: u16,
-    pub(super) arrivals: Arrivals,
+    pub(super) arrivals: ArrivalProcess,
 }
 
 /// The outcome of a request.
-pub(super) struct Sample {
+pub(super) struct RequestSample {
     pub(super) due: Instant,
     pub(super) took: Duration,
     pub(super) error: Option<String>,
 }
 
 /// All samples of a generator, including those of the warm-up.
-pub(super) struct Samples {
-    pub(super) all: Vec<Sample>,
+pub(super) struct TrafficSamples {
+    pub(super) all: Vec<RequestSample>,
     window: Range<Instant>,
 }
 
-impl Traffic {
+impl TrafficGenerator {
     /// Sends requests from now until the end of the measured window.
-    pub(super) async fn run(self, callers: &Arc<Callers>, window: Range<Instant>) -> Samples {
+    pub(super) async fn run(
+        self,
+        callers: &Arc<Callers>,
+        window: Range<Instant>,
+    ) -> TrafficSamples {
         let rate = match self.arrivals {
-            Arrivals::Closed => None,
-            Arrivals::Open(rate) | Arrivals::Overload(rate) => Some(rate),
+            ArrivalProcess::Closed => None,
+            ArrivalProcess::Open(rate) | ArrivalProcess::Overload(rate) => Some(rate),
         };
-        let pace = Arc::new(Pace::new(rate, Duration::ZERO, window.end - Instant::now()));
+        let pace = Arc::new(SendSchedule::new(rate, Duration::ZERO, window.end - Instant::now()));
         let mut clients = JoinSet::new();
         for number in 0..self.connections {
-            let client = Client::new(Arc::clone(callers), number.into());
+            let client = SiteClient::new(Arc::clone(callers), number.into());
             clients.spawn(self.drive(client, Arc::clone(&pace)));
         }
         sleep_until(window.end).await;
         let mut all: Vec<_> = pace.join(clients).await.into_iter().flatten().collect();
-        all.extend(pace.missed().map(|due| Sample::new(due, Some(NOT_SENT.to_owned()))));
-        Samples { all, window }
+        all.extend(pace.missed().map(|due| RequestSample::new(due, Some(NOT_SENT.to_owned()))));
+        TrafficSamples { all, window }
     }
 
     /// Runs on another thread with its own runtime, so that it delays no task of the caller's.
@@ -86,11 +90,11 @@ impl Traffic {
         self,
         callers: &Arc<Callers>,
         window: Range<Instant>,
-    ) -> Result<Samples, ServedError> {
+    ) -> Result<TrafficSamples, ServedError> {
         let callers = Arc::clone(callers);
-        let thread = spawn_blocking(move || -> Result<Samples, std::io::Error> {
+        let thread = spawn_blocking(move || -> Result<TrafficSamples, std::io::Error> {
             // On a busy machine one thread gets too little time to offer an overload.
-            let threads = if matches!(self.arrivals, Arrivals::Overload(_)) { 6 } else { 1 };
+            let threads = if matches!(self.arrivals, ArrivalProcess::Overload(_)) { 6 } else { 1 };
             let runtime =
                 Builder::new_multi_thread().worker_threads(threads).enable_all().build()?;
             Ok(runtime.block_on(self.run(&callers, window)))
@@ -98,23 +102,25 @@ impl Traffic {
         Ok(thread.await.map_err(failed)??)
     }
 
-    async fn drive(self, mut client: Client, pace: Arc<Pace>) -> Vec<Sample> {
+    async fn drive(self, mut client: SiteClient, pace: Arc<SendSchedule>) -> Vec<RequestSample> {
         let mut samples = Vec::new();
         while let Some(due) = pace.due().await {
             let answer = match self.arrivals {
-                Arrivals::Closed | Arrivals::Open(_) => {
+                ArrivalProcess::Closed | ArrivalProcess::Open(_) => {
                     timeout(TIMEOUT, client.send(self.work)).await
                 }
-                Arrivals::Overload(_) if due.elapsed() > LAG_MAX => Ok(Err(NOT_SENT.to_owned())),
-                Arrivals::Overload(_) => {
+                ArrivalProcess::Overload(_) if due.elapsed() > LAG_MAX => {
+                    Ok(Err(NOT_SENT.to_owned()))
+                }
+                ArrivalProcess::Overload(_) => {
                     let answer = timeout_at(due + DEADLINE, client.send(self.work)).await;
                     // A timeout lets a late answer through if both are ready.
                     if due.elapsed() > DEADLINE { Ok(Err(NO_ANSWER.to_owned())) } else { answer }
                 }
             };
             let error = answer.unwrap_or_else(|_late| Err(NO_ANSWER.to_owned())).err();
-            let must_pause = error.is_some() && matches!(self.arrivals, Arrivals::Closed);
-            samples.push(Sample::new(due, error));
+            let must_pause = error.is_some() && matches!(self.arrivals, ArrivalProcess::Closed);
+            samples.push(RequestSample::new(due, error));
             if must_pause {
                 sleep(BACKOFF).await;
             }
@@ -123,15 +129,15 @@ impl Traffic {
     }
 }
 
-impl Sample {
+impl RequestSample {
     fn new(due: Instant, error: Option<String>) -> Self {
         Self { due, took: due.elapsed(), error }
     }
 }
 
-impl Samples {
+impl TrafficSamples {
     /// Returns the requests that were due in the measured window.
-    pub(super) fn measured(&self) -> impl Iterator<Item = &Sample> {
+    pub(super) fn measured(&self) -> impl Iterator<Item = &RequestSample> {
         self.all.iter().filter(|it| self.window.contains(&it.due))
     }
 

@@ -7,9 +7,9 @@ use http::request::Parts;
 use http::{HeaderMap, Method, Response, StatusCode};
 
 use super::body::{Body, empty};
-use super::entry::Entry;
-use crate::http_cache::rules::ranges::{Part, part};
-use crate::http_cache::rules::status::Handling;
+use super::entry::CacheEntry;
+use crate::http_cache::rules::ranges::{RangeSelection, part};
+use crate::http_cache::rules::status::CacheHandling;
 use crate::http_cache::rules::validation::is_not_modified;
 
 /// How far ahead of what has arrived a range may begin. For one farther ahead the origin is asked for the range.
@@ -17,14 +17,14 @@ pub(crate) const AHEAD_BYTES_MAX: u64 = 4 << 20;
 
 /// The response to a request. None if it asks for a range that begins so far ahead of what has arrived.
 pub(crate) fn answer(
-    entry: &Entry,
+    entry: &CacheEntry,
     request: &Parts,
-    handling: Handling,
+    handling: CacheHandling,
     now: SystemTime,
     ahead_bytes_max: u64,
 ) -> Option<Response<Body>> {
     let mut headers = entry.headers.clone();
-    if !matches!(handling, Handling::Forwarded { is_collapsed: false, .. }) {
+    if !matches!(handling, CacheHandling::Forwarded { is_collapsed: false, .. }) {
         headers.insert(AGE, entry.freshness.age_seconds(now).into());
     }
     handling.add_to(&mut headers);
@@ -41,21 +41,21 @@ pub(crate) fn answer(
     };
     let part = match entry.status {
         StatusCode::OK => part(&request.headers, &entry.headers, length),
-        _ => Part::Whole,
+        _ => RangeSelection::Whole,
     };
     match part {
-        Part::Whole => {
+        RangeSelection::Whole => {
             if entry.status != StatusCode::NO_CONTENT {
                 headers.insert(CONTENT_LENGTH, length.into());
             }
             Some(respond(entry.status, headers, entry.body.read(None)))
         }
-        Part::Unsatisfiable => {
+        RangeSelection::Unsatisfiable => {
             headers.insert(CONTENT_RANGE, text(&format!("bytes */{length}")));
             headers.remove(CONTENT_LENGTH);
             Some(respond(StatusCode::RANGE_NOT_SATISFIABLE, headers, empty()))
         }
-        Part::Bytes(range) => {
+        RangeSelection::Bytes(range) => {
             if range.start.saturating_sub(entry.body.arrived_bytes()) > ahead_bytes_max {
                 return None;
             }

@@ -5,19 +5,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A capacity in bytes, and how much of it is leased.
 #[derive(Debug)]
-pub(crate) struct Budget {
+pub(crate) struct SpaceBudget {
     bytes_max: u64,
     taken: AtomicU64,
 }
 
 /// Taken space, given back when it is dropped.
 #[derive(Debug)]
-pub(crate) struct Lease {
-    budget: Arc<Budget>,
+pub(crate) struct SpaceLease {
+    budget: Arc<SpaceBudget>,
     bytes: u64,
 }
 
-impl Budget {
+impl SpaceBudget {
     pub(crate) fn new(bytes_max: u64) -> Arc<Self> {
         Arc::new(Self { bytes_max, taken: AtomicU64::new(0) })
     }
@@ -31,12 +31,12 @@ impl Budget {
     }
 
     /// A lease of nothing yet.
-    pub(crate) fn lease(self: &Arc<Self>) -> Lease {
-        Lease { budget: Arc::clone(self), bytes: 0 }
+    pub(crate) fn lease(self: &Arc<Self>) -> SpaceLease {
+        SpaceLease { budget: Arc::clone(self), bytes: 0 }
     }
 }
 
-impl Lease {
+impl SpaceLease {
     /// Takes more. False if there is not enough.
     pub(crate) fn grow(&mut self, bytes: u64) -> bool {
         let grown = |taken: u64| Some(taken + bytes).filter(|it| *it <= self.budget.bytes_max);
@@ -47,7 +47,7 @@ impl Lease {
     }
 }
 
-impl Drop for Lease {
+impl Drop for SpaceLease {
     fn drop(&mut self) {
         self.budget.taken.fetch_sub(self.bytes, Ordering::Relaxed);
     }
@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn space_is_taken_up_to_its_end_and_given_back() {
-        let budget = Budget::new(10);
+        let budget = SpaceBudget::new(10);
         let (mut first, mut second) = (budget.lease(), budget.lease());
         assert!(first.grow(6) && !second.grow(5) && second.grow(4));
         drop(first);

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// How a request was answered.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Traffic {
+pub enum CacheOutcome {
     /// With a fresh stored response.
     Hit,
     /// With a fresh response of the second tier.
@@ -21,7 +21,7 @@ pub enum Traffic {
     Failed,
 }
 
-impl Traffic {
+impl CacheOutcome {
     /// All of them, in the order of the variants.
     pub const ALL: [Self; 7] = [
         Self::Hit,
@@ -49,9 +49,9 @@ impl Traffic {
 
 /// What the cache has done since its start, and has now.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Counts {
-    /// Requests, in the order of [`Traffic::ALL`].
-    pub requests: [u64; Traffic::ALL.len()],
+pub struct CacheStats {
+    /// Requests, in the order of [`CacheOutcome::ALL`].
+    pub requests: [u64; CacheOutcome::ALL.len()],
     /// Stored responses.
     pub entries: u64,
     /// Bytes in memory.
@@ -60,22 +60,22 @@ pub struct Counts {
     pub disk_bytes: u64,
 }
 
-impl Counts {
+impl CacheStats {
     /// How many requests were answered like this.
-    pub fn of(&self, traffic: Traffic) -> u64 {
+    pub fn of(&self, traffic: CacheOutcome) -> u64 {
         self.requests[traffic as usize]
     }
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Counters([AtomicU64; Traffic::ALL.len()]);
+pub(crate) struct CacheCounters([AtomicU64; CacheOutcome::ALL.len()]);
 
-impl Counters {
-    pub(crate) fn count(&self, traffic: Traffic) {
+impl CacheCounters {
+    pub(crate) fn count(&self, traffic: CacheOutcome) {
         self.0[traffic as usize].fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn read(&self) -> [u64; Traffic::ALL.len()] {
+    pub(crate) fn read(&self) -> [u64; CacheOutcome::ALL.len()] {
         self.0.each_ref().map(|it| it.load(Ordering::Relaxed))
     }
 }

@@ -12,23 +12,23 @@ use http_body::Body as _;
 use tokio::sync::{oneshot, watch};
 
 use super::body::{Body, body, empty};
-use super::entry::{ENTRY_BYTES, Entry};
-use super::flights::{Flight, Landing};
-use super::index::Tier;
-use super::recording::Recording;
-use super::second_tier::{LocalOnly, Lookup, SecondTier, WholeResponse};
-use super::serving::{Origin, Shared};
-use super::track::{Content, Track};
+use super::entry::{CacheEntry, ENTRY_BYTES};
+use super::flights::{InflightFetch, SharedFetchResult};
+use super::index::BodyTier;
+use super::recording::BodyRecorder;
+use super::second_tier::{LocalOnly, SecondTier, SecondTierLookup, WholeResponse};
+use super::serving::{HttpCacheInner, Origin};
+use super::track::{BufferedContent, SharedBody};
 use crate::http_cache::rules::freshness::{Exchange, Freshness, OriginFailure};
 use crate::http_cache::rules::headers::remove_of_connection;
 use crate::http_cache::rules::storing::storable;
 use crate::http_cache::rules::tags::tags;
 use crate::http_cache::rules::validation::{ask_for_all, ask_if_modified, updated};
-use crate::http_cache::rules::vary::Selection;
+use crate::http_cache::rules::vary::VarySelection;
 
 /// A request for a response that is not stored, or stale.
 #[derive(Clone)]
-pub(crate) struct Asked {
+pub(crate) struct OriginRequest {
     pub(crate) key: Arc<str>,
     pub(crate) head: Parts,
     pub(crate) origin: Origin,
@@ -36,40 +36,40 @@ pub(crate) struct Asked {
 }
 
 /// One fetch.
-pub(crate) struct Fetch {
-    pub(crate) shared: Arc<Shared>,
-    pub(crate) asked: Asked,
-    pub(crate) stale: Option<Arc<Entry>>,
+pub(crate) struct OriginFetch {
+    pub(crate) shared: Arc<HttpCacheInner>,
+    pub(crate) asked: OriginRequest,
+    pub(crate) stale: Option<Arc<CacheEntry>>,
     /// Those that wait for it.
-    pub(crate) flight: Option<Flight>,
+    pub(crate) flight: Option<InflightFetch>,
     /// The client that has begun it. None in the background.
-    pub(crate) client: Option<oneshot::Sender<Fetched>>,
+    pub(crate) client: Option<oneshot::Sender<OriginFetchResult>>,
 }
 
 /// Result of a fetch, for the client that began it.
-pub(crate) enum Fetched {
+pub(crate) enum OriginFetchResult {
     /// A response that others may read as well. The receiver keeps it arriving until the client reads it.
-    Shared(Landing, Option<watch::Receiver<Content>>),
-    /// A response of the second tier, with a receiver as for `Shared`.
-    Adopted(Arc<Entry>, watch::Receiver<Content>),
+    Shared(SharedFetchResult, Option<watch::Receiver<BufferedContent>>),
+    /// A response of the second tier, with a receiver as for `HttpCacheInner`.
+    Adopted(Arc<CacheEntry>, watch::Receiver<BufferedContent>),
     /// A response for this client only.
     Own(Response<Body>),
 }
 
 /// A response that is about to be stored.
-struct Storing {
-    entry: Arc<Entry>,
-    tier: Tier,
+struct PendingEntry {
+    entry: Arc<CacheEntry>,
+    tier: BodyTier,
 }
 
 /// A response of the origin that was stored.
-struct Recorded {
+struct RecordedResponse {
     head: ResponseParts,
     exchange: Exchange,
-    track: Arc<Track>,
+    track: Arc<SharedBody>,
 }
 
-impl Asked {
+impl OriginRequest {
     /// The request as it goes to the origin.
     pub(crate) fn request(&self) -> Request<Body> {
         let mut head = self.head.clone();
@@ -80,7 +80,7 @@ impl Asked {
     }
 }
 
-impl Fetch {
+impl OriginFetch {
     pub(crate) async fn run(mut self) {
         let purge_count = self.shared.store.index.with(|it| it.purge_count());
         // A fetch without a flight is hardly ever of a response for others: it is spared the round trip.
@@ -88,17 +88,17 @@ impl Fetch {
             Some(tier) => {
                 tier.look_up(Arc::clone(&self.asked.key), self.asked.head.headers.clone()).await
             }
-            None => Lookup::Unavailable,
+            None => SecondTierLookup::Unavailable,
         };
         let share = match lookup {
-            Lookup::Hit(found) => match self.adopt(&found, purge_count) {
+            SecondTierLookup::Hit(found) => match self.adopt(&found, purge_count) {
                 Some(recording) => return recording.run(body(found.body)).await,
                 None => None,
             },
-            Lookup::Miss(share) => Some(share),
-            Lookup::Unavailable => None,
+            SecondTierLookup::Miss(share) => Some(share),
+            SecondTierLookup::Unavailable => None,
         };
-        if let Some(Recorded { head, exchange, track }) = self.ask_origin(purge_count).await
+        if let Some(RecordedResponse { head, exchange, track }) = self.ask_origin(purge_count).await
             && let Some(share) = share.filter(|_| head.extensions.get::<LocalOnly>().is_none())
             && let Some(body) = track.whole()
         {
@@ -107,25 +107,31 @@ impl Fetch {
     }
 
     /// Stores a response of the second tier, and answers with it. None if it is stale or purged by now, or has no place.
-    fn adopt(&mut self, found: &WholeResponse, purge_count: u64) -> Option<Recording> {
+    fn adopt(&mut self, found: &WholeResponse, purge_count: u64) -> Option<BodyRecorder> {
         let freshness = found.freshness().filter(|it| it.is_fresh((self.shared.clock)()))?;
         let length = found.body.len() as u64;
         let tier = self.shared.store.tier(length)?;
         let ResponseParts { status, headers, .. } = &found.head;
-        let entry = Arc::new(self.entry(*status, headers, freshness, Track::new(Some(length)))?);
-        if !self.insert(&Storing { entry: Arc::clone(&entry), tier }, purge_count) {
+        let entry =
+            Arc::new(self.entry(*status, headers, freshness, SharedBody::new(Some(length)))?);
+        if !self.insert(&PendingEntry { entry: Arc::clone(&entry), tier }, purge_count) {
             return None;
         }
-        let recording = Recording::new(&self.shared.store, &entry.body, entry.number);
+        let recording = BodyRecorder::new(&self.shared.store, &entry.body, entry.number);
         if let Some(client) = self.client.take() {
-            client.send(Fetched::Adopted(Arc::clone(&entry), entry.body.content.subscribe())).ok();
+            client
+                .send(OriginFetchResult::Adopted(
+                    Arc::clone(&entry),
+                    entry.body.content.subscribe(),
+                ))
+                .ok();
         }
-        self.land(Landing::Stored(entry), None);
+        self.land(SharedFetchResult::Stored(entry), None);
         Some(recording)
     }
 
     /// Asks the origin, and reads a response that may be stored to its end.
-    async fn ask_origin(mut self, purge_count: u64) -> Option<Recorded> {
+    async fn ask_origin(mut self, purge_count: u64) -> Option<RecordedResponse> {
         let mut request = self.asked.request();
         // It may be begun by a client that wants the headers only.
         *request.method_mut() = Method::GET;
@@ -139,7 +145,7 @@ impl Fetch {
             Ok(response) => response,
             Err(error) => {
                 let fallback = self.fallback(OriginFailure::Unreachable);
-                self.land(fallback.unwrap_or(Landing::Failed(error)), None);
+                self.land(fallback.unwrap_or(SharedFetchResult::Failed(error)), None);
                 return None;
             }
         };
@@ -162,34 +168,34 @@ impl Fetch {
         }
         let storing = self.store(&head, exchange);
         let storing = storing.filter(|it| self.insert(it, purge_count));
-        let Some(Storing { entry, .. }) = storing else {
+        let Some(PendingEntry { entry, .. }) = storing else {
             self.pass(head, body);
             return None;
         };
-        let recording = Recording::new(&self.shared.store, &entry.body, entry.number);
+        let recording = BodyRecorder::new(&self.shared.store, &entry.body, entry.number);
         let (reading, track) = (entry.body.content.subscribe(), Arc::clone(&entry.body));
         self.shared.flights.set_shared(&entry.key);
-        self.land(Landing::Stored(entry), Some(reading));
+        self.land(SharedFetchResult::Stored(entry), Some(reading));
         recording.run(body).await;
-        Some(Recorded { head, exchange, track })
+        Some(RecordedResponse { head, exchange, track })
     }
 
     /// The stale response, if it may be served after this failure.
-    fn fallback(&self, failure: OriginFailure) -> Option<Landing> {
+    fn fallback(&self, failure: OriginFailure) -> Option<SharedFetchResult> {
         let now = (self.shared.clock)();
         let stale = self.stale.as_ref().filter(|it| it.freshness.serves_in(failure, now))?;
-        Some(Landing::Fallback(Arc::clone(stale)))
+        Some(SharedFetchResult::Fallback(Arc::clone(stale)))
     }
 
     /// The response as an entry, if it may be stored and there is a place for it.
-    fn store(&self, head: &ResponseParts, exchange: Exchange) -> Option<Storing> {
+    fn store(&self, head: &ResponseParts, exchange: Exchange) -> Option<PendingEntry> {
         let freshness = storable(&self.asked.head.headers, head, exchange)?;
         let length = head.headers.get(CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());
         let length = if head.status == StatusCode::NO_CONTENT { Some(0) } else { length };
         let tier = self.shared.store.tier(length.unwrap_or(0))?;
-        let entry = self.entry(head.status, &head.headers, freshness, Track::new(length))?;
+        let entry = self.entry(head.status, &head.headers, freshness, SharedBody::new(length))?;
         let is_useful = entry.is_useful(exchange.received_at);
-        is_useful.then_some(Storing { entry: Arc::new(entry), tier })
+        is_useful.then_some(PendingEntry { entry: Arc::new(entry), tier })
     }
 
     fn entry(
@@ -197,17 +203,17 @@ impl Fetch {
         status: StatusCode,
         headers: &HeaderMap,
         freshness: Freshness,
-        body: Arc<Track>,
-    ) -> Option<Entry> {
+        body: Arc<SharedBody>,
+    ) -> Option<CacheEntry> {
         let store = &self.shared.store;
-        let selection = Selection::of(&self.asked.head.headers, headers)?;
+        let selection = VarySelection::of(&self.asked.head.headers, headers)?;
         let bytes: usize = headers.iter().map(|(name, it)| name.as_str().len() + it.len()).sum();
-        let mut space = store.lease(Tier::Memory);
+        let mut space = store.lease(BodyTier::Memory);
         let bytes = (bytes + self.asked.key.len()) as u64;
-        if !store.grow(Tier::Memory, &mut space, ENTRY_BYTES + bytes) {
+        if !store.grow(BodyTier::Memory, &mut space, ENTRY_BYTES + bytes) {
             return None;
         }
-        Some(Entry {
+        Some(CacheEntry {
             number: store.next_number(),
             key: Arc::clone(&self.asked.key),
             status,
@@ -221,19 +227,19 @@ impl Fetch {
         })
     }
 
-    fn insert(&self, storing: &Storing, purge_count: u64) -> bool {
-        let (request, Storing { entry, tier }) = (&self.asked.head.headers, storing);
+    fn insert(&self, storing: &PendingEntry, purge_count: u64) -> bool {
+        let (request, PendingEntry { entry, tier }) = (&self.asked.head.headers, storing);
         self.shared.store.index.with(|it| it.insert(entry, *tier, request, purge_count))
     }
 
     /// The origin says that the stale response is still valid.
     fn refresh(
         mut self,
-        stale: &Entry,
+        stale: &CacheEntry,
         news: &HeaderMap,
         exchange: Exchange,
         purge_count: u64,
-    ) -> Option<Recorded> {
+    ) -> Option<RecordedResponse> {
         let headers = updated(&stale.headers, news);
         let mut response = Response::new(());
         (*response.status_mut(), *response.headers_mut()) = (stale.status, headers);
@@ -244,22 +250,22 @@ impl Fetch {
         let freshness = freshness.unwrap_or_else(|| stale.freshness.clone());
         let Some(entry) = self.entry(head.status, &head.headers, freshness, body) else {
             // Without space for its headers it is gone.
-            self.land(Landing::Unshared, None);
+            self.land(SharedFetchResult::Unshared, None);
             return None;
         };
         let is_in_file = entry.body.content.borrow().file.is_some();
-        let tier = if is_in_file { Tier::Disk } else { Tier::Memory };
-        let storing = Storing { entry: Arc::new(entry), tier };
+        let tier = if is_in_file { BodyTier::Disk } else { BodyTier::Memory };
+        let storing = PendingEntry { entry: Arc::new(entry), tier };
         let is_stored = is_storable && self.insert(&storing, purge_count);
         if !is_stored {
             self.shared.store.remove(stale);
         }
         if let Some(flight) = self.flight.take_if(|_| !is_storable) {
             // The new headers are for this client only: they may have its cookie.
-            flight.land(Landing::Unshared);
+            flight.land(SharedFetchResult::Unshared);
         }
-        self.land(Landing::Stored(storing.entry), None);
-        is_stored.then(|| Recorded { head, exchange, track: Arc::clone(&stale.body) })
+        self.land(SharedFetchResult::Stored(storing.entry), None);
+        is_stored.then(|| RecordedResponse { head, exchange, track: Arc::clone(&stale.body) })
     }
 
     /// Gives a response that is not stored to the client that has begun the fetch.
@@ -269,17 +275,21 @@ impl Fetch {
         }
         if let Some(flight) = self.flight {
             self.shared.flights.set_unshared(&self.asked.key, (self.shared.clock)());
-            flight.land(Landing::Unshared);
+            flight.land(SharedFetchResult::Unshared);
         }
         if let Some(client) = self.client {
             // A client that has gone needs no response.
-            client.send(Fetched::Own(Response::from_parts(head, body))).ok();
+            client.send(OriginFetchResult::Own(Response::from_parts(head, body))).ok();
         }
     }
 
-    fn land(&mut self, landing: Landing, reading: Option<watch::Receiver<Content>>) {
+    fn land(
+        &mut self,
+        landing: SharedFetchResult,
+        reading: Option<watch::Receiver<BufferedContent>>,
+    ) {
         if let Some(client) = self.client.take() {
-            client.send(Fetched::Shared(landing.clone(), reading)).ok();
+            client.send(OriginFetchResult::Shared(landing.clone(), reading)).ok();
         }
         if let Some(flight) = self.flight.take() {
             flight.land(landing);
@@ -287,7 +297,7 @@ impl Fetch {
     }
 }
 
-impl Entry {
+impl CacheEntry {
     /// Whether it is worth its space: it is fresh, or can be validated.
     fn is_useful(&self, now: SystemTime) -> bool {
         let has_validator = ask_if_modified(&mut HeaderMap::new(), &self.headers);

@@ -6,10 +6,10 @@ use std::time::{Duration, SystemTime};
 
 use tokio::sync::watch;
 
-use super::entry::Entry;
+use super::entry::CacheEntry;
 use super::locked::Locked;
 use super::serving::OriginError;
-use crate::http_cache::rules::vary::Selection;
+use crate::http_cache::rules::vary::VarySelection;
 
 /// How long requests for an address do not wait for each other after a response that was not stored.
 const UNSHARED: Duration = Duration::from_mins(1);
@@ -19,21 +19,21 @@ const UNSHARED_MAX: usize = 10_000;
 
 /// Fetches in flight.
 #[derive(Debug, Default)]
-pub(crate) struct Flights {
-    flying: Locked<BTreeMap<FlightKey, watch::Receiver<Option<Landing>>>>,
+pub(crate) struct InflightFetches {
+    flying: Locked<BTreeMap<FlightKey, watch::Receiver<Option<SharedFetchResult>>>>,
     unshared: Locked<BTreeMap<Arc<str>, SystemTime>>,
 }
 
 /// An address, and the request headers that its responses are known to depend on.
-pub(crate) type FlightKey = (Arc<str>, Option<Selection>);
+pub(crate) type FlightKey = (Arc<str>, Option<VarySelection>);
 
 /// Result of a fetch, for the requests that waited for it.
 #[derive(Clone, Debug)]
-pub(crate) enum Landing {
+pub(crate) enum SharedFetchResult {
     /// A response that is stored.
-    Stored(Arc<Entry>),
+    Stored(Arc<CacheEntry>),
     /// A stale response, served because the origin has none.
-    Fallback(Arc<Entry>),
+    Fallback(Arc<CacheEntry>),
     /// A response for one client only.
     Unshared,
     /// No response.
@@ -42,29 +42,29 @@ pub(crate) enum Landing {
 
 /// A fetch on its way. Those that wait try again if it is dropped.
 #[derive(Debug)]
-pub(crate) struct Flight {
-    flights: Arc<Flights>,
+pub(crate) struct InflightFetch {
+    flights: Arc<InflightFetches>,
     key: FlightKey,
-    landing: watch::Sender<Option<Landing>>,
+    landing: watch::Sender<Option<SharedFetchResult>>,
 }
 
 /// Role of a request after a cache miss.
-pub(crate) enum Entrance {
+pub(crate) enum SingleFlightRole {
     /// It fetches the response.
-    Lead(Flight),
+    Lead(InflightFetch),
     /// It waits for another one that does.
-    Wait(watch::Receiver<Option<Landing>>),
+    Wait(watch::Receiver<Option<SharedFetchResult>>),
 }
 
-impl Flights {
-    pub(crate) fn enter(self: &Arc<Self>, key: FlightKey) -> Entrance {
+impl InflightFetches {
+    pub(crate) fn enter(self: &Arc<Self>, key: FlightKey) -> SingleFlightRole {
         self.flying.with(|flying| {
             if let Some(flight) = flying.get(&key) {
-                return Entrance::Wait(flight.clone());
+                return SingleFlightRole::Wait(flight.clone());
             }
             let (landing, waiting) = watch::channel(None);
             flying.insert(key.clone(), waiting);
-            Entrance::Lead(Flight { flights: Arc::clone(self), key, landing })
+            SingleFlightRole::Lead(InflightFetch { flights: Arc::clone(self), key, landing })
         })
     }
 
@@ -89,14 +89,14 @@ impl Flights {
     }
 }
 
-impl Flight {
+impl InflightFetch {
     /// Notifies the waiting requests.
-    pub(crate) fn land(self, landing: Landing) {
+    pub(crate) fn land(self, landing: SharedFetchResult) {
         self.landing.send_replace(Some(landing));
     }
 }
 
-impl Drop for Flight {
+impl Drop for InflightFetch {
     fn drop(&mut self) {
         self.flights.flying.with(|it| it.remove(&self.key));
     }

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 
 use http::HeaderMap;
 
-use super::entry::Entry;
-use crate::http_cache::rules::vary::Selection;
+use super::entry::CacheEntry;
+use crate::http_cache::rules::vary::VarySelection;
 
 /// Most stored responses of one address, for different request headers.
 const VARIANTS_MAX: usize = 32;
@@ -28,18 +28,18 @@ pub enum Purge {
 
 /// Where the bytes of a body are.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Tier {
+pub(crate) enum BodyTier {
     Memory,
     Disk,
 }
 
 /// All stored responses.
 #[derive(Debug, Default)]
-pub(crate) struct Index {
-    addresses: BTreeMap<Arc<str>, Vec<Arc<Entry>>>,
+pub(crate) struct CacheIndex {
+    addresses: BTreeMap<Arc<str>, Vec<Arc<CacheEntry>>>,
     tags: BTreeMap<String, BTreeSet<u64>>,
-    memory: Queue,
-    disk: Queue,
+    memory: EvictionQueue,
+    disk: EvictionQueue,
     purges: VecDeque<Purge>,
     purge_count: u64,
 }
@@ -47,13 +47,13 @@ pub(crate) struct Index {
 /// Responses in the order of their arrival. The hand passes over those that were used since it last came by, and takes
 /// the next one (SIEVE): a use costs nothing but a mark.
 #[derive(Debug, Default)]
-struct Queue {
-    entries: BTreeMap<u64, Arc<Entry>>,
+struct EvictionQueue {
+    entries: BTreeMap<u64, Arc<CacheEntry>>,
     hand: u64,
 }
 
-impl Queue {
-    fn next_unused(&mut self) -> Option<Arc<Entry>> {
+impl EvictionQueue {
+    fn next_unused(&mut self) -> Option<Arc<CacheEntry>> {
         loop {
             let next = self.entries.range(self.hand..).next();
             let (number, entry) = next.or_else(|| self.entries.first_key_value())?;
@@ -65,13 +65,13 @@ impl Queue {
     }
 }
 
-impl Index {
+impl CacheIndex {
     /// The latest response that answers a request. Without one, what the other responses of the address depend on.
     pub(crate) fn find(
         &self,
         key: &str,
         request: &HeaderMap,
-    ) -> (Option<Arc<Entry>>, Option<Selection>) {
+    ) -> (Option<Arc<CacheEntry>>, Option<VarySelection>) {
         let Some(entries) = self.addresses.get(key) else { return (None, None) };
         let found = entries.iter().rev().find(|it| it.selection.matches(request));
         if let Some(entry) = found {
@@ -84,8 +84,8 @@ impl Index {
     /// Adds a response in place of those that answer the same request. False if it was purged since `purge_count`.
     pub(crate) fn insert(
         &mut self,
-        entry: &Arc<Entry>,
-        tier: Tier,
+        entry: &Arc<CacheEntry>,
+        tier: BodyTier,
         request: &HeaderMap,
         purge_count: u64,
     ) -> bool {
@@ -118,8 +118,8 @@ impl Index {
         }
     }
 
-    pub(crate) fn remove(&mut self, entry: &Entry) {
-        let Entry { number, key, tags, .. } = entry;
+    pub(crate) fn remove(&mut self, entry: &CacheEntry) {
+        let CacheEntry { number, key, tags, .. } = entry;
         self.memory.entries.remove(number);
         self.disk.entries.remove(number);
         if let Some(entries) = self.addresses.get_mut(key) {
@@ -146,7 +146,7 @@ impl Index {
     }
 
     /// Removes the least recently used response, approximately. `None` if the tier is empty.
-    pub(crate) fn evict(&mut self, tier: Tier) -> Option<Arc<Entry>> {
+    pub(crate) fn evict(&mut self, tier: BodyTier) -> Option<Arc<CacheEntry>> {
         let entry = self.queue(tier).next_unused()?;
         self.remove(&entry);
         Some(entry)
@@ -187,14 +187,14 @@ impl Index {
         self.memory.entries.len() + self.disk.entries.len()
     }
 
-    fn queue(&mut self, tier: Tier) -> &mut Queue {
+    fn queue(&mut self, tier: BodyTier) -> &mut EvictionQueue {
         match tier {
-            Tier::Memory => &mut self.memory,
-            Tier::Disk => &mut self.disk,
+            BodyTier::Memory => &mut self.memory,
+            BodyTier::Disk => &mut self.disk,
         }
     }
 
-    fn is_purged_since(&self, purge_count: u64, entry: &Entry) -> bool {
+    fn is_purged_since(&self, purge_count: u64, entry: &CacheEntry) -> bool {
         let later = usize::try_from(self.purge_count - purge_count).unwrap_or(usize::MAX);
         let concerns = |purge: &Purge| match purge {
             Purge::Address(key) => **key == *entry.key,

@@ -19,8 +19,8 @@ mod store;
 mod track;
 
 pub use body::{Body, BodyError, body, empty};
-pub use counts::{Counts, Traffic};
+pub use counts::{CacheOutcome, CacheStats};
 pub use index::Purge;
-pub use second_tier::{LocalOnly, Lookup, SecondTier, WholeResponse};
-pub use serving::{Cache, Origin, OriginError, Setup};
-pub use store::Disk;
+pub use second_tier::{LocalOnly, SecondTier, SecondTierLookup, WholeResponse};
+pub use serving::{HttpCache, HttpCacheConfig, Origin, OriginError};
+pub use store::DiskTierConfig;

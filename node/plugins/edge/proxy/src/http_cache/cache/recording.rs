@@ -11,48 +11,48 @@ use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 
 use super::body::Body;
-use super::budget::Lease;
+use super::budget::SpaceLease;
 use super::file::{OpenFile, write};
-use super::index::Tier;
-use super::store::Store;
-use super::track::{Piece, State, Track};
+use super::index::BodyTier;
+use super::store::CacheStore;
+use super::track::{BodyPiece, BodyState, SharedBody};
 
 /// Bytes of a body that is not stored that are in memory for its clients.
 const WINDOW_BYTES: u64 = 512 << 10;
 
 /// Writes the body of one stored response.
-pub(crate) struct Recording {
-    pub(crate) store: Arc<Store>,
-    pub(crate) track: Arc<Track>,
+pub(crate) struct BodyRecorder {
+    pub(crate) store: Arc<CacheStore>,
+    pub(crate) track: Arc<SharedBody>,
     /// The entry that is removed if the body does not come to be stored.
     pub(crate) number: u64,
-    pub(crate) space: Lease,
-    place: Place,
+    pub(crate) space: SpaceLease,
+    place: BodyDestination,
 }
 
-enum Place {
+enum BodyDestination {
     Memory,
     File(OpenFile),
     Window,
 }
 
 /// Bytes in memory that give back their space when the last client has them.
-struct Stored {
+struct LeasedBytes {
     bytes: Bytes,
-    _space: Lease,
+    _space: SpaceLease,
 }
 
-impl AsRef<[u8]> for Stored {
+impl AsRef<[u8]> for LeasedBytes {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-impl Recording {
-    pub(crate) fn new(store: &Arc<Store>, track: &Arc<Track>, number: u64) -> Self {
+impl BodyRecorder {
+    pub(crate) fn new(store: &Arc<CacheStore>, track: &Arc<SharedBody>, number: u64) -> Self {
         let (store, track) = (Arc::clone(store), Arc::clone(track));
-        let space = store.lease(Tier::Memory);
-        Self { store, track, number, space, place: Place::Memory }
+        let space = store.lease(BodyTier::Memory);
+        Self { store, track, number, space, place: BodyDestination::Memory }
     }
 
     /// Reads the body to its end, or until nothing needs it any more.
@@ -71,12 +71,13 @@ impl Recording {
     async fn take(&mut self, bytes: Bytes) -> bool {
         let length = bytes.len() as u64;
         let at = self.track.arrived_bytes();
-        if matches!(self.place, Place::Memory) && !self.fits(Tier::Memory, at, length) {
+        if matches!(self.place, BodyDestination::Memory) && !self.fits(BodyTier::Memory, at, length)
+        {
             self.leave_memory().await;
         }
-        if let Place::File(file) = &self.place {
+        if let BodyDestination::File(file) = &self.place {
             let file = Arc::clone(file);
-            let is_written = self.fits(Tier::Disk, at, length)
+            let is_written = self.fits(BodyTier::Disk, at, length)
                 && is_done(&write(&file, at, bytes.clone()).await);
             if is_written {
                 self.track.content.send_modify(|it| {
@@ -87,23 +88,23 @@ impl Recording {
             }
             self.give_up();
         }
-        if matches!(self.place, Place::Window) && !self.wait_for_clients(at).await {
+        if matches!(self.place, BodyDestination::Window) && !self.wait_for_clients(at).await {
             return false;
         }
         self.push(at, bytes);
         true
     }
 
-    fn fits(&mut self, tier: Tier, at: u64, length: u64) -> bool {
+    fn fits(&mut self, tier: BodyTier, at: u64, length: u64) -> bool {
         let is_short = at + length <= self.store.body_bytes_max(tier);
         is_short && self.store.grow(tier, &mut self.space, length)
     }
 
     fn push(&self, at: u64, bytes: Bytes) {
-        let is_window = matches!(self.place, Place::Window);
+        let is_window = matches!(self.place, BodyDestination::Window);
         self.track.content.send_modify(|it| {
             it.arrived_bytes += bytes.len() as u64;
-            it.pieces.push_back(Piece { at, bytes });
+            it.pieces.push_back(BodyPiece { at, bytes });
             let end = it.arrived_bytes;
             while is_window && it.pieces.front().is_some_and(|it| it.at + WINDOW_BYTES < end) {
                 it.pieces.pop_front();
@@ -115,7 +116,7 @@ impl Recording {
     async fn leave_memory(&mut self) {
         match self.write_file().await {
             Some(Ok(file)) => {
-                self.place = Place::File(file);
+                self.place = BodyDestination::File(file);
                 self.store.index.with(|it| it.move_to_disk(self.number));
             }
             Some(Err(error)) => {
@@ -127,9 +128,9 @@ impl Recording {
     }
 
     async fn write_file(&mut self) -> Option<io::Result<OpenFile>> {
-        let mut space = self.store.lease(Tier::Disk);
+        let mut space = self.store.lease(BodyTier::Disk);
         let arrived = self.track.arrived_bytes();
-        if !self.store.grow(Tier::Disk, &mut space, arrived) {
+        if !self.store.grow(BodyTier::Disk, &mut space, arrived) {
             return None;
         }
         let (made, file) = match self.store.create_file().await? {
@@ -161,14 +162,14 @@ impl Recording {
 
     /// Stores nothing of it any more. Clients that have begun to read go on.
     fn give_up(&mut self) {
-        self.place = Place::Window;
+        self.place = BodyDestination::Window;
         self.store.index.with(|it| it.remove_by_number(self.number));
     }
 
     /// Waits until the fastest client has read most of what has arrived. False if no client is
     /// left.
     async fn wait_for_clients(&self, arrived: u64) -> bool {
-        let Track { content, furthest, moved } = &*self.track;
+        let SharedBody { content, furthest, moved } = &*self.track;
         while arrived.saturating_sub(furthest.load(Ordering::Relaxed)) > WINDOW_BYTES / 2 {
             tokio::select! {
                 () = moved.notified() => {}
@@ -179,16 +180,16 @@ impl Recording {
     }
 
     fn complete(&mut self) {
-        let in_memory = matches!(self.place, Place::Memory).then(|| self.joined());
-        let space = std::mem::replace(&mut self.space, self.store.lease(Tier::Memory));
+        let in_memory = matches!(self.place, BodyDestination::Memory).then(|| self.joined());
+        let space = std::mem::replace(&mut self.space, self.store.lease(BodyTier::Memory));
         self.track.content.send_modify(|it| {
-            it.state = State::Complete;
+            it.state = BodyState::Complete;
             match in_memory {
                 Some(bytes) if bytes.is_empty() => {}
                 // One piece: no piece of a larger buffer is held for it.
                 Some(bytes) => {
-                    let bytes = Bytes::from_owner(Stored { bytes, _space: space });
-                    it.pieces = [Piece { at: 0, bytes }].into();
+                    let bytes = Bytes::from_owner(LeasedBytes { bytes, _space: space });
+                    it.pieces = [BodyPiece { at: 0, bytes }].into();
                 }
                 None => it.space = Some(space),
             }
@@ -196,13 +197,13 @@ impl Recording {
     }
 }
 
-impl Drop for Recording {
+impl Drop for BodyRecorder {
     /// A body without its end is not stored.
     fn drop(&mut self) {
-        let is_arriving = self.track.content.borrow().state == State::Arriving;
+        let is_arriving = self.track.content.borrow().state == BodyState::Arriving;
         if is_arriving {
             self.store.index.with(|it| it.remove_by_number(self.number));
-            self.track.content.send_modify(|it| it.state = State::Broken);
+            self.track.content.send_modify(|it| it.state = BodyState::Broken);
         }
     }
 }

@@ -18,14 +18,14 @@ pub trait SecondTier: Send + Sync {
         self: Arc<Self>,
         address: Arc<str>,
         request: HeaderMap,
-    ) -> BoxFuture<'static, Lookup>;
+    ) -> BoxFuture<'static, SecondTierLookup>;
 
     /// Drops the responses of an address: for this cache at once, for others when the future ends.
     fn invalidate(self: Arc<Self>, address: &str) -> BoxFuture<'static, ()>;
 }
 
 /// Result of a look-up.
-pub enum Lookup {
+pub enum SecondTierLookup {
     /// A response to the request.
     Hit(Box<WholeResponse>),
     /// There is none. The function stores one that is fetched from now on.

@@ -1,23 +1,22 @@
 //! The cache, from request to response.
 
-use std::fmt;
-use std::io;
 use std::sync::Arc;
 use std::time::SystemTime;
+use std::{fmt, io};
 
 use futures::future::{BoxFuture, join_all};
 use http::{Method, Request, Response};
 
 use super::body::Body;
-use super::counts::{Counters, Counts, Traffic};
-use super::fetch::Asked;
-use super::flights::Flights;
-use super::index::{Purge, Tier};
+use super::counts::{CacheCounters, CacheOutcome, CacheStats};
+use super::fetch::OriginRequest;
+use super::flights::InflightFetches;
+use super::index::{BodyTier, Purge};
 use super::second_tier::SecondTier;
-use super::store::{Disk, Store};
+use super::store::{CacheStore, DiskTierConfig};
 use crate::http_cache::rules::headers::remove_of_connection;
 use crate::http_cache::rules::invalidation::{invalidates, named};
-use crate::http_cache::rules::status::{Forwarded, Handling};
+use crate::http_cache::rules::status::{CacheHandling, ForwardReason};
 
 /// What is in front of: an async function from request to response.
 pub type Origin = Arc<
@@ -42,11 +41,11 @@ pub enum OriginError {
 }
 
 /// What a cache works with.
-pub struct Setup {
+pub struct HttpCacheConfig {
     /// Most bytes in memory.
     pub memory_bytes_max: u64,
     /// Space for large bodies. None: they are not stored.
-    pub disk: Option<Disk>,
+    pub disk: Option<DiskTierConfig>,
     /// Source of the current time.
     pub clock: Clock,
     /// Starts a task that belongs to the node.
@@ -55,27 +54,27 @@ pub struct Setup {
 
 /// A shared HTTP cache. Clones share state.
 #[derive(Clone)]
-pub struct Cache(pub(crate) Arc<Shared>);
+pub struct HttpCache(pub(crate) Arc<HttpCacheInner>);
 
-pub(crate) struct Shared {
-    pub(crate) store: Arc<Store>,
-    pub(crate) flights: Arc<Flights>,
+pub(crate) struct HttpCacheInner {
+    pub(crate) store: Arc<CacheStore>,
+    pub(crate) flights: Arc<InflightFetches>,
     pub(crate) clock: Clock,
     pub(crate) spawn: Spawn,
-    pub(crate) counters: Counters,
+    pub(crate) counters: CacheCounters,
 }
 
-impl Cache {
+impl HttpCache {
     /// An empty cache.
     ///
     /// # Errors
     ///
     /// When the folder cannot be emptied.
-    pub fn open(setup: Setup) -> io::Result<Self> {
-        let Setup { memory_bytes_max, disk, clock, spawn } = setup;
-        let store = Arc::new(Store::open(memory_bytes_max, disk)?);
-        let (flights, counters) = (Arc::default(), Counters::default());
-        Ok(Self(Arc::new(Shared { store, flights, clock, spawn, counters })))
+    pub fn open(setup: HttpCacheConfig) -> io::Result<Self> {
+        let HttpCacheConfig { memory_bytes_max, disk, clock, spawn } = setup;
+        let store = Arc::new(CacheStore::open(memory_bytes_max, disk)?);
+        let (flights, counters) = (Arc::default(), CacheCounters::default());
+        Ok(Self(Arc::new(HttpCacheInner { store, flights, clock, spawn, counters })))
     }
 
     /// Answers a request, with a stored response if there is one. `site`, such as `https://example.com`, is put before path
@@ -93,11 +92,11 @@ impl Cache {
         self.serve_with(None, site, request, origin).await
     }
 
-    /// As [`Cache::serve`], but a second tier is asked before the origin, and gets what the origin responds.
+    /// As [`HttpCache::serve`], but a second tier is asked before the origin, and gets what the origin responds.
     ///
     /// # Errors
     ///
-    /// As [`Cache::serve`].
+    /// As [`HttpCache::serve`].
     pub async fn serve_with(
         &self,
         second_tier: Option<Arc<dyn SecondTier>>,
@@ -108,13 +107,18 @@ impl Cache {
         let key = address(site, request.uri().path_and_query().map_or("/", |it| it.as_str()));
         let response = if matches!(*request.method(), Method::GET | Method::HEAD) {
             let (head, _no_body) = request.into_parts();
-            self.read(Asked { key: key.into(), head, origin: Arc::clone(origin), second_tier })
-                .await
+            self.read(OriginRequest {
+                key: key.into(),
+                head,
+                origin: Arc::clone(origin),
+                second_tier,
+            })
+            .await
         } else {
             self.change(second_tier, site, key, request, origin).await
         };
         if response.is_err() {
-            self.0.counters.count(Traffic::Failed);
+            self.0.counters.count(CacheOutcome::Failed);
         }
         response
     }
@@ -126,13 +130,13 @@ impl Cache {
 
     /// Deletes files until `bytes` are freed, or no file is left.
     pub fn free_disk(&self, bytes: u64) {
-        self.0.store.evict(Tier::Disk, bytes);
+        self.0.store.evict(BodyTier::Disk, bytes);
     }
 
     /// Counters and sizes of the cache.
-    pub fn counts(&self) -> Counts {
-        let Shared { store, counters, .. } = &*self.0;
-        Counts {
+    pub fn counts(&self) -> CacheStats {
+        let HttpCacheInner { store, counters, .. } = &*self.0;
+        CacheStats {
             requests: counters.read(),
             entries: store.index.with(|it| it.len()) as u64,
             memory_bytes: store.memory.taken(),
@@ -162,14 +166,18 @@ impl Cache {
             }
             join_all(deletions).await;
         }
-        Ok(self.forwarded(response, Forwarded::Method))
+        Ok(self.forwarded(response, ForwardReason::Method))
     }
 
     /// Finishes a response that is not stored.
-    pub(crate) fn forwarded(&self, mut response: Response<Body>, why: Forwarded) -> Response<Body> {
-        self.0.counters.count(Traffic::Bypass);
+    pub(crate) fn forwarded(
+        &self,
+        mut response: Response<Body>,
+        why: ForwardReason,
+    ) -> Response<Body> {
+        self.0.counters.count(CacheOutcome::Bypass);
         remove_of_connection(response.headers_mut());
-        let handling = Handling::Forwarded { why, is_stored: false, is_collapsed: false };
+        let handling = CacheHandling::Forwarded { why, is_stored: false, is_collapsed: false };
         handling.add_to(response.headers_mut());
         response
     }
@@ -180,7 +188,7 @@ fn address(site: &str, path_and_query: &str) -> String {
     format!("{site}{path_and_query}")
 }
 
-impl fmt::Debug for Cache {
+impl fmt::Debug for HttpCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Cache({:?})", self.counts())
     }

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::budget::{Budget, Lease};
-use super::entry::{ENTRY_BYTES, Entry};
+use super::budget::{SpaceBudget, SpaceLease};
+use super::entry::{CacheEntry, ENTRY_BYTES};
 use super::file::{CacheFile, OpenFile, clear};
-use super::index::{Index, Tier};
+use super::index::{BodyTier, CacheIndex};
 use super::locked::Locked;
 
 /// Longest body in memory, in bytes, if there is a disk for longer ones.
@@ -19,7 +19,7 @@ const SHARE_MIN: u64 = 8;
 
 /// Space for large bodies.
 #[derive(Clone, Debug)]
-pub struct Disk {
+pub struct DiskTierConfig {
     /// A folder that belongs to the cache alone. It is emptied at the start.
     pub folder: PathBuf,
     /// Most bytes in it.
@@ -28,24 +28,24 @@ pub struct Disk {
 
 /// All that is stored.
 #[derive(Debug)]
-pub(crate) struct Store {
-    pub(crate) index: Locked<Index>,
-    pub(crate) memory: Arc<Budget>,
-    pub(crate) disk: Arc<Budget>,
+pub(crate) struct CacheStore {
+    pub(crate) index: Locked<CacheIndex>,
+    pub(crate) memory: Arc<SpaceBudget>,
+    pub(crate) disk: Arc<SpaceBudget>,
     folder: Option<PathBuf>,
     next_number: AtomicU64,
 }
 
-impl Store {
-    pub(crate) fn open(memory_bytes_max: u64, disk: Option<Disk>) -> io::Result<Self> {
+impl CacheStore {
+    pub(crate) fn open(memory_bytes_max: u64, disk: Option<DiskTierConfig>) -> io::Result<Self> {
         let disk = disk.filter(|it| it.bytes_max > 0);
         if let Some(disk) = &disk {
             clear(&disk.folder)?;
         }
         Ok(Self {
             index: Locked::default(),
-            memory: Budget::new(memory_bytes_max),
-            disk: Budget::new(disk.as_ref().map_or(0, |it| it.bytes_max)),
+            memory: SpaceBudget::new(memory_bytes_max),
+            disk: SpaceBudget::new(disk.as_ref().map_or(0, |it| it.bytes_max)),
             folder: disk.map(|it| it.folder),
             next_number: AtomicU64::new(0),
         })
@@ -56,25 +56,25 @@ impl Store {
     }
 
     /// Longest body that is stored in a tier.
-    pub(crate) fn body_bytes_max(&self, tier: Tier) -> u64 {
+    pub(crate) fn body_bytes_max(&self, tier: BodyTier) -> u64 {
         let share = self.budget(tier).bytes_max() / SHARE_MIN;
         match tier {
-            Tier::Memory if self.folder.is_some() => share.min(MEMORY_BODY_BYTES_MAX),
-            Tier::Memory | Tier::Disk => share,
+            BodyTier::Memory if self.folder.is_some() => share.min(MEMORY_BODY_BYTES_MAX),
+            BodyTier::Memory | BodyTier::Disk => share,
         }
     }
 
     /// Where a body of this length goes. None if it is too long for both.
-    pub(crate) fn tier(&self, length: u64) -> Option<Tier> {
-        [Tier::Memory, Tier::Disk].into_iter().find(|it| length <= self.body_bytes_max(*it))
+    pub(crate) fn tier(&self, length: u64) -> Option<BodyTier> {
+        [BodyTier::Memory, BodyTier::Disk].into_iter().find(|it| length <= self.body_bytes_max(*it))
     }
 
-    pub(crate) fn lease(&self, tier: Tier) -> Lease {
+    pub(crate) fn lease(&self, tier: BodyTier) -> SpaceLease {
         self.budget(tier).lease()
     }
 
     /// Takes space, and evicts as much as that if there is none. False if clients still read what was evicted.
-    pub(crate) fn grow(&self, tier: Tier, lease: &mut Lease, bytes: u64) -> bool {
+    pub(crate) fn grow(&self, tier: BodyTier, lease: &mut SpaceLease, bytes: u64) -> bool {
         lease.grow(bytes) || {
             self.evict(tier, bytes);
             lease.grow(bytes)
@@ -83,7 +83,7 @@ impl Store {
 
     /// Drops responses until `bytes` are freed, or none is left. A response that clients are reading is freed
     /// when they are done.
-    pub(crate) fn evict(&self, tier: Tier, bytes: u64) {
+    pub(crate) fn evict(&self, tier: BodyTier, bytes: u64) {
         let mut evicted_bytes = 0;
         while evicted_bytes < bytes {
             let Some(entry) = self.index.with(|it| it.evict(tier)) else { break };
@@ -97,14 +97,14 @@ impl Store {
         Some(CacheFile::create(path).await)
     }
 
-    pub(crate) fn remove(&self, entry: &Entry) {
+    pub(crate) fn remove(&self, entry: &CacheEntry) {
         self.index.with(|it| it.remove(entry));
     }
 
-    fn budget(&self, tier: Tier) -> &Arc<Budget> {
+    fn budget(&self, tier: BodyTier) -> &Arc<SpaceBudget> {
         match tier {
-            Tier::Memory => &self.memory,
-            Tier::Disk => &self.disk,
+            BodyTier::Memory => &self.memory,
+            BodyTier::Disk => &self.disk,
         }
     }
 }

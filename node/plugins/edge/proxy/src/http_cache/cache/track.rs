@@ -13,13 +13,13 @@ use http_body_util::{BodyExt, StreamBody};
 use tokio::sync::{Notify, watch};
 
 use super::body::{Body, BodyError, body};
-use super::budget::Lease;
+use super::budget::SpaceLease;
 use super::file::{CacheFile, OpenFile, read};
 
 /// The body of a response.
 #[derive(Debug)]
-pub(crate) struct Track {
-    pub(crate) content: watch::Sender<Content>,
+pub(crate) struct SharedBody {
+    pub(crate) content: watch::Sender<BufferedContent>,
     /// How far the fastest client has read.
     pub(crate) furthest: AtomicU64,
     /// Signals that a client has read further.
@@ -28,29 +28,29 @@ pub(crate) struct Track {
 
 /// What has arrived: the beginning in a file, or nothing there, and the rest in memory.
 #[derive(Debug, Default)]
-pub(crate) struct Content {
+pub(crate) struct BufferedContent {
     pub(crate) file: Option<Arc<CacheFile>>,
     /// How many bytes the file has.
     pub(crate) file_bytes: u64,
-    pub(crate) pieces: VecDeque<Piece>,
+    pub(crate) pieces: VecDeque<BodyPiece>,
     pub(crate) arrived_bytes: u64,
     /// How many there will be, if that is known.
     pub(crate) expected_bytes: Option<u64>,
-    pub(crate) state: State,
+    pub(crate) state: BodyState,
     /// The space of its file.
-    pub(crate) space: Option<Lease>,
+    pub(crate) space: Option<SpaceLease>,
 }
 
 /// Some bytes, and where they are in the body.
 #[derive(Debug)]
-pub(crate) struct Piece {
+pub(crate) struct BodyPiece {
     pub(crate) at: u64,
     pub(crate) bytes: Bytes,
 }
 
 /// Whether more comes.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) enum State {
+pub(crate) enum BodyState {
     #[default]
     Arriving,
     Complete,
@@ -59,7 +59,7 @@ pub(crate) enum State {
 }
 
 /// What a client does next.
-enum Step {
+enum BodyReadStep {
     Take(Bytes),
     Read(Arc<CacheFile>, u64),
     Wait,
@@ -68,17 +68,17 @@ enum Step {
 }
 
 /// A client, and how far it has read.
-struct Reader {
-    track: Arc<Track>,
-    content: watch::Receiver<Content>,
+struct SharedBodyReader {
+    track: Arc<SharedBody>,
+    content: watch::Receiver<BufferedContent>,
     file: Option<OpenFile>,
     at: u64,
     end: u64,
 }
 
-impl Track {
+impl SharedBody {
     pub(crate) fn new(expected_bytes: Option<u64>) -> Arc<Self> {
-        let content = Content { expected_bytes, ..Content::default() };
+        let content = BufferedContent { expected_bytes, ..BufferedContent::default() };
         let (furthest, moved) = (AtomicU64::new(0), Notify::new());
         Arc::new(Self { content: watch::Sender::new(content), furthest, moved })
     }
@@ -86,7 +86,7 @@ impl Track {
     /// How long it is. None as long as that is not known.
     pub(crate) fn length(&self) -> Option<u64> {
         let content = self.content.borrow();
-        let is_complete = content.state == State::Complete;
+        let is_complete = content.state == BodyState::Complete;
         if is_complete { Some(content.arrived_bytes) } else { content.expected_bytes }
     }
 
@@ -107,7 +107,8 @@ impl Track {
             return body(bytes);
         }
         let content = self.content.subscribe();
-        let reader = Reader { track: Arc::clone(self), content, file: None, at: start, end };
+        let reader =
+            SharedBodyReader { track: Arc::clone(self), content, file: None, at: start, end };
         let pieces = try_unfold(reader, |mut reader| async {
             Ok::<_, BodyError>(reader.next().await?.map(|it| (it, reader)))
         });
@@ -115,10 +116,10 @@ impl Track {
     }
 }
 
-impl Content {
+impl BufferedContent {
     /// A part of a complete body that is in memory.
     fn in_memory(&self, start: u64, end: u64) -> Option<Bytes> {
-        if self.state != State::Complete || self.file.is_some() || self.pieces.len() > 1 {
+        if self.state != BodyState::Complete || self.file.is_some() || self.pieces.len() > 1 {
             return None;
         }
         let bytes = match self.pieces.front() {
@@ -130,12 +131,12 @@ impl Content {
         Some(bytes.slice(place(start)..place(end)))
     }
 
-    fn step(&self, at: u64, end: u64) -> Step {
+    fn step(&self, at: u64, end: u64) -> BodyReadStep {
         if at >= end {
-            return Step::End;
+            return BodyReadStep::End;
         }
         if let Some(file) = self.file.as_ref().filter(|_| at < self.file_bytes) {
-            return Step::Read(Arc::clone(file), self.file_bytes.min(end));
+            return BodyReadStep::Read(Arc::clone(file), self.file_bytes.min(end));
         }
         let next = self.pieces.partition_point(|it| it.at <= at);
         if let Some(piece) = next.checked_sub(1).map(|it| &self.pieces[it]) {
@@ -143,37 +144,39 @@ impl Content {
             let length = usize::try_from(end - at).unwrap_or(usize::MAX);
             if from < piece.bytes.len() {
                 let to = from.saturating_add(length).min(piece.bytes.len());
-                return Step::Take(piece.bytes.slice(from..to));
+                return BodyReadStep::Take(piece.bytes.slice(from..to));
             }
         }
         match self.state {
-            _ if at < self.arrived_bytes => Step::Fail("the client was too slow for a large body"),
-            State::Arriving => Step::Wait,
-            State::Complete => Step::End,
-            State::Broken => Step::Fail("the origin has not sent the whole body"),
+            _ if at < self.arrived_bytes => {
+                BodyReadStep::Fail("the client was too slow for a large body")
+            }
+            BodyState::Arriving => BodyReadStep::Wait,
+            BodyState::Complete => BodyReadStep::End,
+            BodyState::Broken => BodyReadStep::Fail("the origin has not sent the whole body"),
         }
     }
 }
 
-impl Reader {
+impl SharedBodyReader {
     async fn next(&mut self) -> Result<Option<Bytes>, BodyError> {
         loop {
             let step = self.content.borrow_and_update().step(self.at, self.end);
             let bytes = match step {
-                Step::Take(bytes) => bytes,
-                Step::Read(file, end) => {
+                BodyReadStep::Take(bytes) => bytes,
+                BodyReadStep::Read(file, end) => {
                     let file = match &self.file {
                         Some(file) => file,
                         None => self.file.insert(file.open().await?),
                     };
                     read(file, self.at, end).await?
                 }
-                Step::Wait => {
+                BodyReadStep::Wait => {
                     self.content.changed().await?;
                     continue;
                 }
-                Step::End => return Ok(None),
-                Step::Fail(why) => return Err(why.into()),
+                BodyReadStep::End => return Ok(None),
+                BodyReadStep::Fail(why) => return Err(why.into()),
             };
             self.at += bytes.len() as u64;
             self.track.furthest.fetch_max(self.at, Ordering::Relaxed);

@@ -7,7 +7,7 @@ use http_range_header::parse_range_header;
 
 /// What a client gets of a stored response.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Part {
+pub enum RangeSelection {
     /// All of it: no range is asked for, several, or one in another unit.
     Whole,
     /// These bytes.
@@ -17,9 +17,9 @@ pub enum Part {
 }
 
 /// Reads `Range` and `If-Range` of a request for a stored response of `length` bytes.
-pub fn part(request: &HeaderMap, stored: &HeaderMap, length: u64) -> Part {
+pub fn part(request: &HeaderMap, stored: &HeaderMap, length: u64) -> RangeSelection {
     let Some(range) = request.get(RANGE).and_then(|it| it.to_str().ok()) else {
-        return Part::Whole;
+        return RangeSelection::Whole;
     };
     let is_current = |condition| {
         // A weak tag does not say that bytes are the same.
@@ -27,14 +27,14 @@ pub fn part(request: &HeaderMap, stored: &HeaderMap, length: u64) -> Part {
         tag == Some(condition) || stored.get(LAST_MODIFIED) == Some(condition)
     };
     if !request.get(IF_RANGE).is_none_or(is_current) {
-        return Part::Whole;
+        return RangeSelection::Whole;
     }
     let Some(ranges) = parse_range_header(range).ok().filter(|it| it.len() == 1) else {
-        return Part::Whole;
+        return RangeSelection::Whole;
     };
     match ranges.validate(length).as_deref() {
-        Ok([range]) => Part::Bytes(*range.start()..range.end() + 1),
-        _ => Part::Unsatisfiable,
+        Ok([range]) => RangeSelection::Bytes(*range.start()..range.end() + 1),
+        _ => RangeSelection::Unsatisfiable,
     }
 }
 
@@ -45,21 +45,21 @@ mod tests {
     #[test]
     fn ranges_are_parts_of_what_is_stored() {
         let cases = [
-            ("bytes=0-1", Part::Bytes(0..2)),
-            ("Bytes=0-1", Part::Bytes(0..2)),
-            ("bytes=1-", Part::Bytes(1..10)),
-            ("bytes=-3", Part::Bytes(7..10)),
-            ("bytes=-30", Part::Bytes(0..10)),
-            ("bytes=8-30", Part::Bytes(8..10)),
-            ("bytes=0-18446744073709551615", Part::Bytes(0..10)),
-            ("bytes=10-", Part::Unsatisfiable),
-            ("bytes=-0", Part::Unsatisfiable),
-            ("bytes=3-1", Part::Whole),
-            ("bytes=0-1,3-4", Part::Whole),
-            ("bytes=+0-1", Part::Whole),
-            ("bytes=a-1", Part::Whole),
-            ("bytes=-", Part::Whole),
-            ("lines=0-1", Part::Whole),
+            ("bytes=0-1", RangeSelection::Bytes(0..2)),
+            ("Bytes=0-1", RangeSelection::Bytes(0..2)),
+            ("bytes=1-", RangeSelection::Bytes(1..10)),
+            ("bytes=-3", RangeSelection::Bytes(7..10)),
+            ("bytes=-30", RangeSelection::Bytes(0..10)),
+            ("bytes=8-30", RangeSelection::Bytes(8..10)),
+            ("bytes=0-18446744073709551615", RangeSelection::Bytes(0..10)),
+            ("bytes=10-", RangeSelection::Unsatisfiable),
+            ("bytes=-0", RangeSelection::Unsatisfiable),
+            ("bytes=3-1", RangeSelection::Whole),
+            ("bytes=0-1,3-4", RangeSelection::Whole),
+            ("bytes=+0-1", RangeSelection::Whole),
+            ("bytes=a-1", RangeSelection::Whole),
+            ("bytes=-", RangeSelection::Whole),
+            ("lines=0-1", RangeSelection::Whole),
         ];
         for (text, expected) in cases {
             let request = [(RANGE, text.parse().unwrap())].into_iter().collect();
@@ -76,7 +76,7 @@ mod tests {
             let request = [(RANGE, "bytes=0-1"), (IF_RANGE, condition)];
             let request = request.map(|(name, it)| (name, it.parse().unwrap()));
             let found = part(&request.into_iter().collect(), &stored, 10);
-            assert_eq!(found == Part::Bytes(0..2), expected, "{condition}");
+            assert_eq!(found == RangeSelection::Bytes(0..2), expected, "{condition}");
         }
     }
 }

@@ -9,7 +9,7 @@ pub const CACHE_STATUS: HeaderName = HeaderName::from_static("cache-status");
 
 /// Why a request was forwarded.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Forwarded {
+pub enum ForwardReason {
     /// Responses to this address are not stored.
     Bypass,
     /// The method is neither GET nor HEAD.
@@ -24,7 +24,7 @@ pub enum Forwarded {
 
 /// How a request was handled.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Handling {
+pub enum CacheHandling {
     /// Answered from the cache, with the remaining freshness in seconds: negative if it was stale.
     Hit {
         /// Seconds.
@@ -38,7 +38,7 @@ pub enum Handling {
     /// Forwarded to the origin.
     Forwarded {
         /// Why.
-        why: Forwarded,
+        why: ForwardReason,
         /// Whether the response was stored.
         is_stored: bool,
         /// Whether another request had already been forwarded for it.
@@ -46,7 +46,7 @@ pub enum Handling {
     },
 }
 
-impl Handling {
+impl CacheHandling {
     /// Adds the header.
     ///
     /// # Panics
@@ -58,7 +58,7 @@ impl Handling {
     }
 }
 
-impl fmt::Display for Handling {
+impl fmt::Display for CacheHandling {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Hit { remaining } => write!(f, "roost; hit; ttl={remaining}"),
@@ -74,7 +74,7 @@ impl fmt::Display for Handling {
     }
 }
 
-impl fmt::Display for Forwarded {
+impl fmt::Display for ForwardReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Bypass => "bypass",
@@ -92,11 +92,11 @@ mod tests {
 
     #[test]
     fn each_handling_has_its_line() {
-        let (why, is_stored, is_collapsed) = (Forwarded::UriMiss, true, true);
+        let (why, is_stored, is_collapsed) = (ForwardReason::UriMiss, true, true);
         let cases = [
-            (Handling::Hit { remaining: -3 }, "roost; hit; ttl=-3"),
+            (CacheHandling::Hit { remaining: -3 }, "roost; hit; ttl=-3"),
             (
-                Handling::Forwarded { why, is_stored, is_collapsed },
+                CacheHandling::Forwarded { why, is_stored, is_collapsed },
                 "roost; fwd=uri-miss; stored; collapsed",
             ),
         ];

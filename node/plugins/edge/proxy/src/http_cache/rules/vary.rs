@@ -9,9 +9,9 @@ const NORMALISED: [HeaderName; 3] = [ACCEPT, ACCEPT_ENCODING, ACCEPT_LANGUAGE];
 
 /// The request headers that a response depends on, with their values.
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Selection(Vec<(String, String)>);
+pub struct VarySelection(Vec<(String, String)>);
 
-impl Selection {
+impl VarySelection {
     /// Reads `Vary`. None if the response answers no other request: `*`.
     pub fn of(request: &HeaderMap, response: &HeaderMap) -> Option<Self> {
         let vary = combined(response, &VARY).to_ascii_lowercase();
@@ -91,7 +91,7 @@ mod tests {
             ("a, *", &[], &[], false),
         ];
         for (vary, stored, asked, expected) in cases {
-            let selection = Selection::of(&headers(stored), &headers(&[("vary", vary)]));
+            let selection = VarySelection::of(&headers(stored), &headers(&[("vary", vary)]));
             let found = selection.is_some_and(|it| it.matches(&headers(asked)));
             assert_eq!(found, expected, "{vary}: {stored:?}, {asked:?}");
         }

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use transcode::{Frame, Order, Report, read_frame};
+use transcode::{Order, OutputFrameMessage, Report, read_frame};
 
 /// What the program has made of an order.
 pub(crate) struct Made {
@@ -28,9 +28,9 @@ pub(crate) fn run(file: &Path, order: &Order) -> Made {
     let (mut from, mut bytes) = (&output.stdout[..], Vec::new());
     while let Some(frame) = read_frame(&mut from).unwrap() {
         match frame {
-            Frame::Data(more) => bytes.extend(more),
-            Frame::Progress(done) => assert!(done <= 1_000),
-            Frame::Report(report) => {
+            OutputFrameMessage::Data(more) => bytes.extend(more),
+            OutputFrameMessage::Progress(done) => assert!(done <= 1_000),
+            OutputFrameMessage::Report(report) => {
                 assert!(from.is_empty() && output.status.success(), "{said}");
                 return Made { bytes, report };
             }

@@ -15,12 +15,12 @@ const SAVED: u16 = 32;
 
 /// How many parts an upload may have: some at once, and one more for every so many bytes.
 #[derive(Clone, Copy)]
-pub(super) struct Budget {
+pub(super) struct PartBudget {
     parts: u64,
     bytes_per_part: u64,
 }
 
-impl Budget {
+impl PartBudget {
     /// Of a file. Chunks of 128 KiB and more are never merged.
     pub(super) const FILE: Self = Self { parts: 1_000, bytes_per_part: 128 << 10 };
 
@@ -32,15 +32,15 @@ impl Budget {
     }
 }
 
-const _: () = assert!(Budget::FILE.at(FILE_BYTES_MAX) < PARTS_MAX as u64);
-const _: () = assert!(Budget::PARTIAL.at(FILE_BYTES_MAX) < JOINED_MAX as u64);
+const _: () = assert!(PartBudget::FILE.at(FILE_BYTES_MAX) < PARTS_MAX as u64);
+const _: () = assert!(PartBudget::PARTIAL.at(FILE_BYTES_MAX) < JOINED_MAX as u64);
 
 /// Merges the last parts of an upload that has more than its budget.
 pub(super) async fn merge(
     objects: &ObjectClient,
     owner: StorageId,
     view: &UploadView,
-    budget: Budget,
+    budget: PartBudget,
 ) -> Result<(), Problem> {
     let allowed = u16::try_from(budget.at(view.offset)).unwrap_or(PARTS_MAX);
     // Every part was a change.

@@ -9,8 +9,8 @@ use axum::routing::MethodFilter;
 use blobs::{FileName, FileStorage};
 use entity::{Command, Id, Problem, Query, Refusal, Time};
 use files::media::api::{
-    AddFile, AnySize, BUCKET, CheckUpload, DeleteFile, FILE_BYTES_MAX, FileId, LibraryId,
-    LocateFile, ReadFile, Size, Stored,
+    AddFile, AnySize, BUCKET, CheckUpload, DeleteFile, FILE_BYTES_MAX, FileId, FileObject,
+    LibraryId, LocateFile, ReadFile, Size,
 };
 use files::objects::api::{
     AbortUpload, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload, NewBody,
@@ -22,7 +22,7 @@ use gateway::problem::{NOT_FOUND, respond};
 
 use super::concatenation::JOINED_BYTES;
 use super::key::named_by_key;
-use super::merging::{Budget, merge};
+use super::merging::{PartBudget, merge};
 use super::protocol::{
     ALGORITHMS, Concat, EXTENSIONS, FINAL, HEADER, METHOD, OTHER_VERSION, RESUMABLE,
     TUS_CHECKSUM_ALGORITHM, TUS_EXTENSION, TUS_MAX_SIZE, TUS_VERSION, UPLOAD_CHECKSUM,
@@ -31,7 +31,7 @@ use super::protocol::{
     text,
 };
 use super::stream::{append, append_checked};
-use crate::uploads::{Files, Uploader};
+use crate::uploads::{Uploader, UploadsState};
 
 /// Where uploads are created.
 const PATH: &str = "/files/tus";
@@ -64,13 +64,13 @@ const KEPT: [HeaderName; 2] = [UPLOAD_CONCAT, UPLOAD_METADATA];
 const PARTIAL: &str = "/partial";
 
 /// An upload that has become a file.
-struct Finished {
+struct FinishedUpload {
     bytes: u64,
     /// Empty if its bytes were removed since, as those of an infected file are.
     metadata: Vec<TextPair>,
 }
 
-impl Finished {
+impl FinishedUpload {
     fn report(&self) -> Response {
         let headers = [UPLOAD_OFFSET, UPLOAD_LENGTH].map(|it| (it, self.bytes.to_string()));
         answer(StatusCode::OK, headers.into_iter().chain(kept(&self.metadata)))
@@ -78,7 +78,7 @@ impl Finished {
 }
 
 pub(crate) async fn serve(
-    files: Arc<Files>,
+    files: Arc<UploadsState>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -105,7 +105,7 @@ pub(crate) async fn serve(
 }
 
 async fn attempt(
-    files: &Files,
+    files: &UploadsState,
     request: &AdapterRequest,
     method: &Method,
     body: Body,
@@ -262,7 +262,7 @@ impl Uploader {
         let upload = named.unwrap_or_else(|| UploadId(self.objects.id()));
         let key = match concat {
             Concat::Partial => format!("{upload}{PARTIAL}"),
-            Concat::None | Concat::Final(_) => Stored::Upload.key(FileId(upload.0)),
+            Concat::None | Concat::Final(_) => FileObject::Upload.key(FileId(upload.0)),
         };
         let kind = kind.unwrap_or_else(|| "application/octet-stream".to_owned());
         let pair = |name: &str, text| TextPair { name: name.to_owned(), text };
@@ -338,10 +338,10 @@ impl Uploader {
     }
 
     /// A file that was uploaded completely. It is added to the library if a node ended before it had done that.
-    async fn finished(&self, upload: UploadId) -> Result<Option<Finished>, Problem> {
+    async fn finished(&self, upload: UploadId) -> Result<Option<FinishedUpload>, Problem> {
         let file = FileId(upload.0);
         let listed = self.ask_library(&ReadFile { file }).await.ok();
-        let place = ObjectPlace { bucket: BUCKET.to_owned(), key: Stored::Upload.key(file) };
+        let place = ObjectPlace { bucket: BUCKET.to_owned(), key: FileObject::Upload.key(file) };
         match self.objects.ask(self.storage(), &FindObject { place, version: None }).await {
             Ok(found) => {
                 let (bytes, metadata) = (found.object.size, found.object.metadata);
@@ -351,10 +351,10 @@ impl Uploader {
                     }
                     self.add(file, &metadata, bytes).await?;
                 }
-                Ok(Some(Finished { bytes, metadata }))
+                Ok(Some(FinishedUpload { bytes, metadata }))
             }
             Err(problem) if problem.class.status == 404 => {
-                Ok(listed.map(|it| Finished { bytes: it.bytes, metadata: Vec::new() }))
+                Ok(listed.map(|it| FinishedUpload { bytes: it.bytes, metadata: Vec::new() }))
             }
             Err(problem) => Err(problem),
         }
@@ -387,7 +387,8 @@ impl Uploader {
             Ok(view) => own(view)?,
             // The answer to the last request may have been lost.
             Err(problem) => {
-                let Finished { bytes, metadata } = self.finished(upload).await?.ok_or(problem)?;
+                let FinishedUpload { bytes, metadata } =
+                    self.finished(upload).await?.ok_or(problem)?;
                 check_offset(&metadata, bytes, offset)?;
                 if body.size_hint().lower() > 0 || length.is_some_and(|it| it != bytes) {
                     return Err(PartError::Length { bytes }.problem());
@@ -402,7 +403,7 @@ impl Uploader {
             self.objects.call(self.storage(), &SetLength { upload, length }).await?;
             view.length = Some(length);
         }
-        let budget = if is_partial(&view) { Budget::PARTIAL } else { Budget::FILE };
+        let budget = if is_partial(&view) { PartBudget::PARTIAL } else { PartBudget::FILE };
         merge(&self.objects, self.storage(), &view, budget).await?;
         let offset = self.append(&view, headers, body).await?;
         let offset = self.finish_at(offset, &view).await?.to_string();
@@ -486,7 +487,9 @@ impl Uploader {
                 self.library(&DeleteFile { file: name.file }).await?;
                 // The bytes go before the answer: a `HEAD` that found them would add the file again.
                 if !self.is_retained(name.file).await? {
-                    FileStorage::new(self.objects.clone()).delete(name, [Stored::Upload]).await?;
+                    FileStorage::new(self.objects.clone())
+                        .delete(name, [FileObject::Upload])
+                        .await?;
                 }
             }
         }

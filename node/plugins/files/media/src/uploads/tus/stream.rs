@@ -34,7 +34,7 @@ pub(super) async fn append(
     body: Body,
 ) -> Result<u64, Problem> {
     let mut incoming =
-        Incoming { body: body.into_data_stream(), rest: Bytes::new(), is_over: false };
+        IncomingParts { body: body.into_data_stream(), rest: Bytes::new(), is_over: false };
     let mut offset = view.offset;
     loop {
         let mut bytes = Box::pin(incoming.part());
@@ -111,14 +111,14 @@ fn algorithm(name: &str) -> Option<&'static Algorithm> {
     }
 }
 
-struct Incoming {
+struct IncomingParts {
     body: BodyDataStream,
     /// What has come beyond the last part.
     rest: Bytes,
     is_over: bool,
 }
 
-impl Incoming {
+impl IncomingParts {
     /// The next bytes, up to [`PART_BYTES`].
     fn part(&mut self) -> impl Stream<Item = io::Result<Bytes>> + Send {
         stream::unfold((self, PART_BYTES), |(incoming, left)| async move {
